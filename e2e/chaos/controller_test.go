@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 )
 
 // endurance is how long the last controller may take to finish.
@@ -97,14 +98,14 @@ func (c *command) output() string {
 // itself.
 type service struct {
 	command
-	client *web.Client
+	client *client.Client
 	asked  bool
 }
 
 func newDaemon(t *testing.T, program string, f *fleet.Fleet) controller {
 	t.Helper()
 	// The path of a socket may have at most 107 bytes, and the fleet's folder may be long.
-	client, err := web.NewClient(web.Endpoint{Socket: filepath.Join(filepath.Dir(f.ConfigFile()), "state", "run.sock")})
+	client, err := client.New(client.Endpoint{Socket: filepath.Join(filepath.Dir(f.ConfigFile()), "state", "run.sock")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,11 +126,11 @@ func (s *service) start() {
 	ctx, cancel := context.WithTimeout(s.t.Context(), endurance)
 	defer cancel()
 	for !s.command.ended(100 * time.Millisecond) {
-		answer, err := s.client.Plan(ctx, web.RunRequest{Cluster: "demo"})
+		answer, err := s.client.Plan(ctx, api.RunRequest{Cluster: "demo"})
 		if err != nil {
 			continue // it is not the leader yet
 		}
-		if _, err := s.client.Start(ctx, web.RunRequest{Cluster: "demo", Digest: answer.Digest}); err == nil {
+		if _, err := s.client.Start(ctx, api.RunRequest{Cluster: "demo", Digest: answer.Digest}); err == nil {
 			s.asked = true
 			return
 		}

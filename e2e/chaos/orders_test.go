@@ -6,7 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 )
 
 // The exit statuses that matter here.
@@ -58,14 +59,14 @@ func (s *site) serve() *command { return s.begin("serve", "--log-level", "info")
 
 // awaitIdle returns when a daemon has answered and had no run for some time, or has ended.
 func (s *site) awaitIdle(daemon *command, steady time.Duration) {
-	client, err := web.NewClient(web.Endpoint{Socket: s.path("state", "run.sock")})
+	client, err := client.New(client.Endpoint{Socket: s.path("state", "run.sock")})
 	s.must(err)
 	defer client.Close()
 	s.await(steady, orderTime, func() bool {
 		ctx, cancel := context.WithTimeout(s.t.Context(), orderTime)
 		defer cancel()
 		runs, err := client.Runs(ctx)
-		busy := slices.ContainsFunc(runs, func(r web.RunInfo) bool { return r.Finished.IsZero() && !r.Stopped })
+		busy := slices.ContainsFunc(runs, func(r api.RunInfo) bool { return r.Finished.IsZero() && !r.Stopped })
 		return err == nil && !busy || daemon.ended(time.Millisecond)
 	})
 }

@@ -10,9 +10,9 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/setup/doctor"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // breakStorage puts a file in the place of the backups of prod.
@@ -72,7 +72,7 @@ func TestTheCommandOfAFailingBackupEndsTheFailure(t *testing.T) {
 	s := newRestoreSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}}})
 	fix := s.breakStorage()
 	d := startDaemon(t, s.Fleet)
-	var all []web.BackupStatus
+	var all []api.BackupStatus
 	d.until("the failure", func() bool {
 		all, _ = d.BackupStatuses(t.Context()) // none after an error
 		return len(all) == 1 && !all[0].FailingSince.IsZero()

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/status/diagnosis"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/causes"
 )
 
 func newPinnedSite(t *testing.T) upgradeSite {
@@ -22,11 +22,11 @@ func newPinnedSite(t *testing.T) upgradeSite {
 }
 
 // awaitCause returns the first blocker of `cluster health`, once it has a cause.
-func (s upgradeSite) awaitCause(cause diagnosis.Cause) (first web.Blocker) {
+func (s upgradeSite) awaitCause(cause causes.Cause) (first api.Blocker) {
 	s.t.Helper()
 
 	s.eventually("the cause "+string(cause), func() bool {
-		var report struct{ Condition web.Condition }
+		var report struct{ Condition api.Condition }
 
 		output := s.provision("cluster", "health", "-o", "json").out
 		if err := json.Unmarshal([]byte(output), &report); err != nil || len(report.Condition.Blockers) == 0 {
@@ -53,7 +53,7 @@ func TestANewBMCKeyBlocksNothingUntilTheBMCIsNeeded(t *testing.T) {
 	s.provision("install", "--yes").says(t, exitDone)
 
 	s.undergo("node-02", fleet.PowerLoss)
-	step := s.awaitCause(diagnosis.BMCKey).Command
+	step := s.awaitCause(causes.BMCKey).Command
 
 	for _, command := range []string{"plan", "bmc info", "doctor", "install --yes --reinstall node-02"} {
 		if r := s.provision(strings.Fields(command)...); !strings.Contains(r.out+r.err, step) {
@@ -62,7 +62,7 @@ func TestANewBMCKeyBlocksNothingUntilTheBMCIsNeeded(t *testing.T) {
 	}
 
 	s.runQuoted("`"+step+"`", "--pin", "--yes").says(t, exitDone, old, m.BMCFingerprint())
-	s.awaitCause(diagnosis.PoweredOff)
+	s.awaitCause(causes.PoweredOff)
 }
 
 func TestTheStepAfterASwapTakesTheNewKeyAndTheOldMACIsNamed(t *testing.T) {
@@ -77,12 +77,12 @@ func TestTheStepAfterASwapTakesTheNewKeyAndTheOldMACIsNamed(t *testing.T) {
 
 	s.provision("hold", "node-02", "--reason", "repair").says(t, exitDone)
 	s.undergo("node-02", fleet.BoardSwap)
-	s.runQuoted(s.awaitCause(diagnosis.OnHold).Hint, "--pin", "--yes").says(t, exitDone)
+	s.runQuoted(s.awaitCause(causes.OnHold).Hint, "--pin", "--yes").says(t, exitDone)
 	s.provision("release", "node-02").says(t, exitDone)
 	m.SetCards(fleet.Card{Name: "eth0", NoCable: true}) // otherwise the fleet's DHCP reservation gives it its address
 	s.provision("bmc", "power", "on", "--node", "node-02", "--yes").says(t, exitDone)
 
-	blocker := s.awaitCause(diagnosis.OldMAC)
+	blocker := s.awaitCause(causes.OldMAC)
 	if !strings.Contains(strings.Join(blocker.Evidence, " "), old) {
 		t.Errorf("the evidence lacks %s: %q", old, blocker.Evidence)
 	}

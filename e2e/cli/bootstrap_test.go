@@ -8,7 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // I6: if a control plane node fails before it was seen in maintenance, it may hold the data of an
@@ -27,7 +27,7 @@ func TestI6AControlPlaneThatFailsHoldsTheBootstrapUntilItIsMended(t *testing.T) 
 		causes[node] = e.State + ": " + e.Message
 	}
 	want := map[string]string{
-		"node-01": "Failed: " + string(install.CauseBootstrap), "node-02": "Failed: " + string(install.CauseNoDHCP),
+		"node-01": "Failed: " + string(api.CauseBootstrap), "node-02": "Failed: " + string(api.CauseNoDHCP),
 		// A worker does not answer until a control plane node signs its certificate.
 		"node-03": causes["node-03"],
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/cli"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/support/clitest"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon/controllers"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // clonePlace is where an operator runs a command.
@@ -272,7 +272,7 @@ func TestI26ResumeNeverRollsOutAChangeThatWasRevertedBeforeIt(t *testing.T) {
 		defer s.closeGate()()
 		events := s.d.watch()
 		provision(t, "reload", "--commit", s.pushPatch("machine: {sysctls: {vm.swappiness: '1'}}"), "--config", s.ConfigFile()).says(t, exitDone)
-		await(t, events, "the first turn", func(e web.Event) bool { return strings.HasPrefix(e.Message, "starting") })
+		await(t, events, "the first turn", func(e api.Event) bool { return strings.HasPrefix(e.Message, "starting") })
 		s.provision("stop").says(t, exitDone)
 	}
 	pushAndStop()
@@ -295,7 +295,7 @@ func TestI26ResumeNeverRollsOutAChangeThatWasRevertedBeforeIt(t *testing.T) {
 	}
 
 	provision(t, "reload", "--commit", s.pushPatch("machine: {kubelet: {extraConfig: {maxPod: 250}}}"), "--config", s.ConfigFile()).says(t, exitDone)
-	s.d.untilCondition("a revert", func(c web.Condition) bool { return strings.Contains(c.Next, "git revert") })
+	s.d.untilCondition("a revert", func(c api.Condition) bool { return strings.Contains(c.Next, "git revert") })
 	pasteNext(t, s.Fleet, s.provision("status"))
 	s.provision("plan").says(t, exitDone)
 	s.untilReady()

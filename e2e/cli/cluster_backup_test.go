@@ -17,7 +17,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/support/clitest"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // enableBackups writes the section backup with a new key, and more settings in flow style.
@@ -81,16 +81,16 @@ func TestSnapshotsAreTakenListedAndVerifiedWithAndWithoutADaemon(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}, {Name: "lab", ControlPlanes: 1}}})
 	key := enableBackups(t, s.Fleet, "interval: 0s, keep: 2")
-	foreign := textOf(t, backupData[web.TakenSnapshot](s, "take", "lab").Location)
+	foreign := textOf(t, backupData[api.TakenSnapshot](s, "take", "lab").Location)
 
 	check := func() {
 		s.backup("take", "prod").says(t, exitDone, "stored")
-		second, third := backupData[web.TakenSnapshot](s, "take", "prod"), backupData[web.TakenSnapshot](s, "take", "prod")
-		if all := backupData[[]web.Snapshot](s, "list", "prod"); !slices.Equal(all, []web.Snapshot{third.Snapshot, second.Snapshot}) {
+		second, third := backupData[api.TakenSnapshot](s, "take", "prod"), backupData[api.TakenSnapshot](s, "take", "prod")
+		if all := backupData[[]api.Snapshot](s, "list", "prod"); !slices.Equal(all, []api.Snapshot{third.Snapshot, second.Snapshot}) {
 			t.Errorf("the list is %+v, want %s and %s", all, third.Name, second.Name)
 		}
 		s.backup("list", "prod").says(t, exitDone, second.Name, third.Name)
-		if v := backupData[web.VerifiedSnapshot](s, "verify", "prod", "--identity", key.File); v.Snapshot != third.Snapshot || !v.OwnerChecked || len(v.SHA256) != 64 {
+		if v := backupData[api.VerifiedSnapshot](s, "verify", "prod", "--identity", key.File); v.Snapshot != third.Snapshot || !v.OwnerChecked || len(v.SHA256) != 64 {
 			t.Errorf("verified %+v, want %s", v, third.Name)
 		}
 		s.backup("verify", "prod", "--identity", clitest.NewBackupKey(t).File).says(t, exitFailed, "no age identity matches")
@@ -107,7 +107,7 @@ func TestSnapshotsAreTakenListedAndVerifiedWithAndWithoutADaemon(t *testing.T) {
 			name := plantSnapshot(t, s.Fleet, "prod", bad.content)
 			s.backup("verify", "prod", "--identity", key.File, "--snapshot", name).says(t, exitFailed, bad.says)
 		}
-		all := backupData[[]web.Snapshot](s, "list", "prod")
+		all := backupData[[]api.Snapshot](s, "list", "prod")
 		if len(all) != 3 || all[2].Ownership != "unknown" {
 			t.Fatalf("the list is %+v, want the name without an ID last, as unknown", all)
 		}
@@ -122,20 +122,20 @@ func TestSnapshotsAreTakenListedAndVerifiedWithAndWithoutADaemon(t *testing.T) {
 	d.stop()
 
 	// A member without a quorum may be stale, and must not displace a good snapshot. Those can still be verified.
-	kept := backupData[[]web.Snapshot](s, "list", "prod")
+	kept := backupData[[]api.Snapshot](s, "list", "prod")
 	for _, m := range s.Machines()[1:3] {
 		if err := m.PowerOff(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
 	s.backup("take", "prod").says(t, exitFailed, s.Machines()[0].Name)
-	if now := backupData[[]web.Snapshot](s, "list", "prod"); !slices.Equal(now, kept) {
+	if now := backupData[[]api.Snapshot](s, "list", "prod"); !slices.Equal(now, kept) {
 		t.Errorf("a failed snapshot has changed the list to %+v", now)
 	}
 	if err := s.Machines()[0].PowerOff(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if v := backupData[web.VerifiedSnapshot](s, "verify", "prod", "--identity", key.File); v.OwnerChecked {
+	if v := backupData[api.VerifiedSnapshot](s, "verify", "prod", "--identity", key.File); v.OwnerChecked {
 		t.Errorf("the owner was checked without a control plane: %+v", v)
 	}
 }
@@ -144,20 +144,20 @@ func TestI22BackupsFollowAClusterThroughARenameAndASwap(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "blue", ControlPlanes: 1}, {Name: "green", ControlPlanes: 1}}})
 	key := enableBackups(t, s.Fleet, "interval: 1h, keep: 2")
-	take := func(cluster string) web.Snapshot {
+	take := func(cluster string) api.Snapshot {
 		t.Helper()
-		taken := backupData[web.TakenSnapshot](s, "take", cluster)
+		taken := backupData[api.TakenSnapshot](s, "take", cluster)
 		if len(taken.Warnings) > 0 || taken.Ownership != "own" || filepath.Base(filepath.Dir(taken.Location)) != cluster {
 			t.Errorf("%s has taken %+v", cluster, taken)
 		}
 		return taken.Snapshot
 	}
-	has := func(cluster string, want ...web.Snapshot) {
+	has := func(cluster string, want ...api.Snapshot) {
 		t.Helper()
-		if diff := cmp.Diff(want, backupData[[]web.Snapshot](s, "list", cluster)); diff != "" {
+		if diff := cmp.Diff(want, backupData[[]api.Snapshot](s, "list", cluster)); diff != "" {
 			t.Errorf("the snapshots of %s (-want +got):\n%s", cluster, diff)
 		}
-		if v := backupData[web.VerifiedSnapshot](s, "verify", cluster, "--identity", key.File); v.Snapshot != want[0] || !v.OwnerChecked {
+		if v := backupData[api.VerifiedSnapshot](s, "verify", cluster, "--identity", key.File); v.Snapshot != want[0] || !v.OwnerChecked {
 			t.Errorf("%s has verified %+v, want %s", cluster, v, want[0].Name)
 		}
 		r := provision(t, "cluster", "restore", cluster, "--identity", key.File, "--accept-data-loss", "--dry-run", "--config", s.ConfigFile())
@@ -176,7 +176,7 @@ func TestI22BackupsFollowAClusterThroughARenameAndASwap(t *testing.T) {
 	reports := func(want map[string]time.Time) func() bool {
 		return func() bool {
 			all, _ := d.BackupStatuses(t.Context()) // none after an error
-			return len(all) == len(want) && !slices.ContainsFunc(all, func(b web.BackupStatus) bool { return !b.Newest.Equal(want[b.Cluster]) })
+			return len(all) == len(want) && !slices.ContainsFunc(all, func(b api.BackupStatus) bool { return !b.Newest.Equal(want[b.Cluster]) })
 		}
 	}
 	d.until("the scheduled snapshot of green", func() bool { all, _ := d.Snapshots(t.Context(), "green"); return len(all) == 1 })
@@ -205,7 +205,7 @@ func TestARolloutStoresItsSnapshotAmongTheBackupsOnceTheyAreConfigured(t *testin
 	s.provision("reboot", "--no-drain", "--yes", "--node", "node-01").says(t, exitDone)
 	key := enableBackups(t, s.Fleet, "keep: 1")
 	s.provision("reboot", "--no-drain", "--yes", "--node", "node-01").says(t, exitDone)
-	all := backupData[[]web.Snapshot](s, "list", "prod")
+	all := backupData[[]api.Snapshot](s, "list", "prod")
 	if len(all) != 2 || !all[0].Encrypted || all[1].Encrypted || !strings.HasPrefix(all[1].Location, plain) {
 		t.Fatalf("the snapshots are %+v, want an encrypted one, and the plain one from before", all)
 	}

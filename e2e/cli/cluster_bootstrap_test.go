@@ -16,8 +16,7 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner/job/install"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // stepsSite is a cluster that is off and has no CNI. Its steps are a chart, and a script on the host.
@@ -146,7 +145,7 @@ func (s *stepsSite) followGit() {
 	s.command(exitDone, "cluster", "bootstrap", "prod", "--step", "cni", "--yes")
 
 	s.scriptEndsWith("exec sleep 600")
-	request := web.RunRequest{Cluster: "prod", Bootstrap: true, Steps: "cni,flux"}
+	request := api.RunRequest{Cluster: "prod", Bootstrap: true, Steps: "cni,flux"}
 	answer, err := d.Plan(t.Context(), request)
 	if request.Digest = answer.Digest; err == nil {
 		_, err = d.Start(t.Context(), request)
@@ -161,15 +160,15 @@ func (s *stepsSite) followGit() {
 	d = startDaemon(t, s.Fleet)
 	d.until("the end of the run", func() bool { return !d.runs()[0].Finished.IsZero() })
 	s.wantRuns(before + 2)
-	var plan install.Plan
+	var plan api.Plan
 	err = json.Unmarshal([]byte(s.command(exitDone, "cluster", "bootstrap", "prod", "-o", "json").out), &plan)
-	if err != nil || len(plan.Bootstrap) != 2 || plan.Bootstrap[1].Action != install.StepDone {
+	if err != nil || len(plan.Bootstrap) != 2 || plan.Bootstrap[1].Action != api.StepDone {
 		t.Errorf("the status is %+v, %v", plan.Bootstrap, err)
 	}
 	s.retireChart(r.dir)
 	d.afterEdit(func() { r.commit("hand the CNI over to Flux", false) })
 	err = json.Unmarshal([]byte(s.command(exitDone, "cluster", "bootstrap", "prod", "-o", "json").out), &plan)
-	if err != nil || len(plan.Bootstrap) != 1 || plan.Bootstrap[0].Action != install.StepDone {
+	if err != nil || len(plan.Bootstrap) != 1 || plan.Bootstrap[0].Action != api.StepDone {
 		t.Errorf("after a step was retired, the status is %+v, %v", plan.Bootstrap, err)
 	}
 	if _, err := s.Kubernetes("prod").Client.AppsV1().DaemonSets("kube-system").Get(t.Context(), "cni", metav1.GetOptions{}); err != nil {

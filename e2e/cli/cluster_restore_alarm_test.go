@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func TestI22ASnapshotOfAFullEtcdIsMarkedAndItsRestoreEndsWritable(t *testing.T) {
 	t.Parallel()
 	s := newRestoreSite(t, fleet.Config{Kubernetes: true, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}}})
-	take := func() (taken web.TakenSnapshot) {
+	take := func() (taken api.TakenSnapshot) {
 		r := s.provision("cluster", "backup", "take", "prod", "-o", "json")
 		if err := json.Unmarshal([]byte(r.out), &taken); err != nil {
 			t.Fatalf("%v: %+v", err, r)

@@ -17,7 +17,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // databaseCopy returns the backup of prod without its checksum.
@@ -74,7 +74,7 @@ func TestI9AProtectedCopyOfTheDatabaseIsVerifiedAndRestoredThroughADaemon(t *tes
 	typed("cluster", "backup", "verify", "--identity", s.key).says(t, exitFailed, "--skip-hash-check")
 
 	d := startDaemon(t, s.Fleet)
-	var verified web.VerifiedSnapshot
+	var verified api.VerifiedSnapshot
 	r := typed("cluster", "backup", "verify", "--identity", s.key, "--skip-hash-check", "-o", "json")
 	if err := json.Unmarshal([]byte(r.out), &verified); err != nil || !verified.HashSkipped || !verified.OwnerChecked || !verified.Encrypted || verified.Location != file {
 		t.Errorf("%+v: %v", r, err)

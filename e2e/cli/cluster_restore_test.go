@@ -21,8 +21,8 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
 	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // restoreSite has a backup of prod with the data "backed up", and has stored "newer" since.
@@ -112,14 +112,14 @@ func (s restoreSite) awaitEmpty(names ...string) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Minute)
 	defer cancel()
-	for slices.ContainsFunc(s.plan().ControlPlanes, func(p web.RestorePlane) bool { return slices.Contains(names, p.Node) && p.State != "empty" }) {
+	for slices.ContainsFunc(s.plan().ControlPlanes, func(p api.RestorePlane) bool { return slices.Contains(names, p.Node) && p.State != "empty" }) {
 		if ctx.Err() != nil {
 			s.t.Fatal("the control planes do not come back")
 		}
 	}
 }
 
-func (s restoreSite) plan(args ...string) (plan web.RestorePlan) {
+func (s restoreSite) plan(args ...string) (plan api.RestorePlan) {
 	s.t.Helper()
 	r := s.restore(append(args, "--dry-run", "-o", "json")...)
 	if err := json.Unmarshal([]byte(r.out), &plan); err != nil {
@@ -342,7 +342,7 @@ func TestAnUnfinishedRestoreKeepsOtherWorkOffTheClusterUntilItIsAbandoned(t *tes
 		}
 	}
 	s.runPrinted(abandoned, "provision cluster restore", "--dry-run").says(t, exitDone)
-	var left web.RestorePlan
+	var left api.RestorePlan
 	r := s.runPrinted(stateRestored, "provision cluster restore", "--identity", s.key, "-o", "json")
 	if err := json.Unmarshal([]byte(r.out), &left); err != nil || r.status != exitDone || left.Continues == "" {
 		t.Errorf("the restored state must still have the unfinished restore: %+v, %v", r, err)
@@ -390,7 +390,7 @@ func TestI19ADaemonNeverContinuesARestoreAndKeepsNoKey(t *testing.T) {
 
 	second := startDaemon(t, s.Fleet)
 	second.until("empty control planes", func() bool {
-		return !slices.ContainsFunc(s.plan().ControlPlanes, func(p web.RestorePlane) bool { return p.State != "empty" })
+		return !slices.ContainsFunc(s.plan().ControlPlanes, func(p api.RestorePlane) bool { return p.State != "empty" })
 	})
 	second.stays("there is no etcd", func() bool { return s.report().Recoveries+s.report().Bootstraps == 0 })
 	s.restore("--yes").says(t, exitDone)

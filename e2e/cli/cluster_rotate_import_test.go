@@ -22,9 +22,9 @@ import (
 	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // credentialSite is a cluster with one control plane, whose configs are rendered from a bundle.
@@ -179,7 +179,7 @@ func TestI24ADaemonFollowsARotationAndShowsHowToFinishIt(t *testing.T) {
 	}
 	put(t, s.Fleet, talosconfig, textOf(t, s.path("generated/talosconfig")))
 	d := startDaemon(t, s.Fleet)
-	isReady := func(c web.Condition) bool { return c.Status == web.ConditionReady }
+	isReady := func(c api.Condition) bool { return c.Status == api.ConditionReady }
 	d.untilCondition("Ready", isReady)
 
 	b, err := rotation.Parse([]byte(textOf(t, s.path(bundle))))
@@ -191,7 +191,7 @@ func TestI24ADaemonFollowsARotationAndShowsHowToFinishIt(t *testing.T) {
 	}
 	text, _ := b.Marshal() // an empty bundle fails the next step
 	put(t, s.Fleet, bundle, string(text))
-	d.untilCondition("out of sync", func(c web.Condition) bool { return c.Has(web.BlockerOutOfSync) })
+	d.untilCondition("out of sync", func(c api.Condition) bool { return c.Has(api.BlockerOutOfSync) })
 	s.provision("cluster", "health").says(t, exitFailed, "pass 1 of 3", "`provision cluster rotate prod`")
 	s.provision("cluster", "rotate", "--from-cluster", "--yes").says(t, exitRefused, "unfinished rotation")
 	reinstall := []string{"install", "--node", "node-02", "--reinstall", "node-02", "--yes"}

@@ -25,9 +25,10 @@ import (
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 const inDefaultNamespace = "/api/v1/namespaces/default"
@@ -343,14 +344,14 @@ func TestI24TheCommandThatContinuesARotationKeepsItsFlags(t *testing.T) {
 	})
 
 	s.rotate(exitRefused, "--drain-timeout", "7m").says(t, exitRefused, "pass 2 of 3", "`"+next+"`")
-	d.untilCondition("the rotation's command", func(c web.Condition) bool { return c.Next == next })
+	d.untilCondition("the rotation's command", func(c api.Condition) bool { return c.Next == next })
 }
 
 func TestARotationWithoutTheKubernetesAPIProposesNoFlagThatItLacks(t *testing.T) {
 	t.Parallel()
 	s := newRenderedSite(t, fleet.Config{Clusters: oneAndOne}, "v1.35.0", "# none\n")
 	r := provision(t, "cluster", "rotate", "prod", "--dry-run", "--config", s.ConfigFile())
-	r.says(t, exitRefused, string(rollout.CodeKubernetesAPI))
+	r.says(t, exitRefused, string(finding.CodeKubernetesAPI))
 	if said := r.out + r.err; strings.Contains(said, "--no-drain") || strings.Contains(said, "--kubeconfig") {
 		t.Error(said)
 	}

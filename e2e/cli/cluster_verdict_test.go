@@ -9,14 +9,15 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/status/health"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // untilVerdict waits for a verdict on the daemon's only cluster, and returns it.
-func (d *daemonProcess) untilVerdict(want web.ClusterStatus) web.ClusterHealth {
+func (d *daemonProcess) untilVerdict(want api.ClusterStatus) api.ClusterHealth {
 	d.t.Helper()
-	var all []web.ClusterHealth
+	var all []api.ClusterHealth
 	d.until("the cluster to be "+string(want), func() bool {
 		var err error
 		all, err = d.ClusterHealths(d.t.Context(), "")
@@ -36,7 +37,7 @@ var verdictMetrics = []string{
 func (s scraped) withVerdict(t *testing.T) scraped {
 	t.Helper()
 	running := newRemoteSite(t, probedSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}}}, "").Fleet)
-	running.daemon.untilVerdict(web.ClusterHealthy)
+	running.daemon.untilVerdict(api.ClusterHealthy)
 	other := running.scrape(t)
 	for _, name := range verdictMetrics {
 		s = s.with(other, name)
@@ -50,19 +51,19 @@ func TestI23AFullEtcdIsUnhealthyEverywhereUntilThePrintedRemedyHasRun(t *testing
 	s := restoreSite{upgradeSite: probedSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3, Workers: 1}}}, "")}
 	remote := newRemoteSite(t, s.Fleet)
 	d := remote.daemon
-	d.untilVerdict(web.ClusterHealthy)
+	d.untilVerdict(api.ClusterHealthy)
 	s.SetEtcdSize("prod", size, inUse)
 	if !s.RaiseAlarm("prod", s.Machines()[0].Name, machine.EtcdMemberAlarm_NOSPACE) {
 		t.Fatal("the first machine is no member of etcd")
 	}
-	first := d.untilVerdict(web.ClusterUnhealthy)
-	var verdict web.ClusterHealth
+	first := d.untilVerdict(api.ClusterUnhealthy)
+	var judged api.ClusterHealth
 	d.until("a sweep that began after the alarm", func() bool {
-		verdict = d.untilVerdict(web.ClusterUnhealthy)
-		return verdict.Checked.After(first.Checked)
+		judged = d.untilVerdict(api.ClusterUnhealthy)
+		return judged.Checked.After(first.Checked)
 	})
-	if len(verdict.Findings) != 1 || verdict.Findings[0].Code != "etcd-alarm" || verdict.Findings[0].Subject != "NOSPACE" {
-		t.Errorf("the API has the findings %+v", verdict.Findings)
+	if len(judged.Findings) != 1 || judged.Findings[0].Code != "etcd-alarm" || judged.Findings[0].Subject != "NOSPACE" {
+		t.Errorf("the API has the findings %+v", judged.Findings)
 	}
 	metrics := remote.scrape(t)
 	for name, want := range map[string]float64{
@@ -75,8 +76,8 @@ func TestI23AFullEtcdIsUnhealthyEverywhereUntilThePrintedRemedyHasRun(t *testing
 	}
 	var report health.Report
 	checked := s.provision("cluster", "health", "prod", "-o", "json")
-	isAlarm := func(f health.Finding) bool { return f.Code == "etcd-alarm" }
-	if json.Unmarshal([]byte(checked.out), &report) != nil || report.Status != health.Unhealthy || report.Drifted || !slices.ContainsFunc(report.Findings, isAlarm) {
+	isAlarm := func(f verdict.Finding) bool { return f.Code == "etcd-alarm" }
+	if json.Unmarshal([]byte(checked.out), &report) != nil || report.Status != verdict.Unhealthy || report.Drifted || !slices.ContainsFunc(report.Findings, isAlarm) {
 		t.Errorf("cluster health says:\n%s%s", checked.out, checked.err)
 	}
 	status, plan := s.provision("status"), s.provision("reboot", "--cluster", "prod", "--dry-run")
@@ -90,9 +91,9 @@ func TestI23AFullEtcdIsUnhealthyEverywhereUntilThePrintedRemedyHasRun(t *testing
 
 	s.runPrinted(status, "provision cluster defrag", "--yes", "--no-drain").says(t, exitDone) // this fleet has no Kubernetes API
 	d.until("a verdict without the alarm and the unused space", func() bool {
-		verdict = d.untilVerdict(web.ClusterHealthy)
-		etcd, _ := verdict.FullestEtcd()
-		return etcd.Size == inUse && len(verdict.Findings) == 0
+		judged = d.untilVerdict(api.ClusterHealthy)
+		etcd, _ := judged.FullestEtcd()
+		return etcd.Size == inUse && len(judged.Findings) == 0
 	})
 	s.provision("cluster", "health", "prod").says(t, exitDone, "prod is healthy")
 }

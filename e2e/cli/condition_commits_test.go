@@ -7,13 +7,13 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // showsEverywhere checks that each screen has the blockers and the next command of a condition.
-func (s *gitSite) showsEverywhere(c web.Condition) {
+func (s *gitSite) showsEverywhere(c api.Condition) {
 	s.t.Helper()
 	screens := map[string]string{
 		"status": s.provision("status").out, "plan": s.provision("plan").out, "describe": s.provision("describe", "node-01").out,
@@ -40,11 +40,11 @@ func TestI19ACommitAloneHealsABadVersionAndABadPatch(t *testing.T) {
 		}
 	}}
 	s := newGitSite(t, config, "  autoUpgrade: true\n  autoConfigure: true\n", "")
-	hasFailed := func(c web.Condition) bool { return c.Has(web.BlockerRolloutFailed) }
+	hasFailed := func(c api.Condition) bool { return c.Has(api.BlockerRolloutFailed) }
 
 	s.pushTalos(before, broken)
 	s.d.untilCondition("failed", hasFailed)
-	c := s.d.untilCondition("about the cordon", func(c web.Condition) bool { return c.Has(web.BlockerCordoned) })
+	c := s.d.untilCondition("about the cordon", func(c api.Condition) bool { return c.Has(api.BlockerCordoned) })
 	if s.showsEverywhere(c); s.running()["node-02"] != broken {
 		t.Fatalf("the nodes run %v", s.running())
 	}
@@ -68,7 +68,7 @@ func TestI19ACommitAloneHealsABadVersionAndABadPatch(t *testing.T) {
 	s.provision("config", "diff").says(t, exitDone, "3 in sync")
 
 	jobs, err := s.d.Jobs(t.Context(), "prod")
-	failed := slices.DeleteFunc(jobs, func(j web.Job) bool { return j.Outcome != store.PastFailed || j.Failed != 1 })
+	failed := slices.DeleteFunc(jobs, func(j api.Job) bool { return j.Outcome != store.PastFailed || j.Failed != 1 })
 	if err != nil || len(failed) != 2 {
 		t.Errorf("the history has these failures: %+v, %v", failed, err)
 	}
@@ -82,10 +82,10 @@ func TestResumeNeedsNoDaemonAndNoTerminalWithinTheApprovedPlan(t *testing.T) {
 	s.command(append([]string{"--single-node", "--yes"}, withoutKubernetes...)...).says(t, exitFailed)
 	s.provision("resume", "--dry-run").says(t, exitDone, "node-02")
 	swapFiles(t, s.Fleet, "prod/node-01.yaml", "prod/node-02.yaml") // I11
-	s.provision("resume", "--yes").says(t, exitRefused, string(rollout.CodeWrongMachine))
+	s.provision("resume", "--yes").says(t, exitRefused, string(finding.CodeWrongMachine))
 	swapFiles(t, s.Fleet, "prod/node-01.yaml", "prod/node-02.yaml")
 	s.provision("resume").says(t, exitFailed)
-	if c := shownCondition(t, s.Fleet); s.machine("node-02").Installers() != 2 || !c.Has(web.BlockerRolloutFailed) {
+	if c := shownCondition(t, s.Fleet); s.machine("node-02").Installers() != 2 || !c.Has(api.BlockerRolloutFailed) {
 		t.Fatalf("%d installers have run, and the condition is %+v", s.machine("node-02").Installers(), c)
 	}
 
@@ -106,7 +106,7 @@ func TestI24ANodeThatDiesInItsTurnIsRemovedAndTheRolloutGoesOn(t *testing.T) {
 	s.provision("reboot", "--node", "node-03", "--powercycle", "--reboot-timeout", "1s", "--yes").says(t, exitFailed)
 	s.kill("node-03")
 	boot()
-	s.provision("remove", "node-02", "--yes").says(t, exitRefused, string(rollout.CodeUnfinished))
+	s.provision("remove", "node-02", "--yes").says(t, exitRefused, string(finding.CodeUnfinished))
 	s.provision("remove", "node-03", "--dead", "--yes").says(t, exitDone)
 	s.provision("resume")
 	if c := shownCondition(t, s.Fleet); len(c.Blockers) > 0 {
@@ -119,6 +119,6 @@ func TestI24HealthJudgesTheCommitInUseAfterATypoWasPushed(t *testing.T) {
 	s := newGitSite(t, fleet.Config{Clusters: oneAndOne}, "", "")
 	s.pushTalos(before, "latest")
 
-	c := s.d.untilCondition("about the commit", func(c web.Condition) bool { return c.Has(web.BlockerRejected) })
+	c := s.d.untilCondition("about the commit", func(c api.Condition) bool { return c.Has(api.BlockerRejected) })
 	s.provision("cluster", "health").says(t, exitDone, c.Headline(), c.Next)
 }

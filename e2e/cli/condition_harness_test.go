@@ -12,7 +12,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/support/clitest"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 const patched, broken = "v1.13.9", "v1.13.8"
@@ -86,7 +86,7 @@ func (s *gitSite) pushTalos(from, to string) {
 
 func (s *gitSite) untilReady() {
 	s.t.Helper()
-	s.d.untilCondition("Ready", func(c web.Condition) bool { return c.Status == web.ConditionReady })
+	s.d.untilCondition("Ready", func(c api.Condition) bool { return c.Status == api.ConditionReady })
 }
 
 func (s *gitSite) closeGate() (open func()) {
@@ -98,7 +98,7 @@ func (s *gitSite) closeGate() (open func()) {
 }
 
 // untilCondition waits for a condition of the daemon's only cluster.
-func (d *daemonProcess) untilCondition(what string, holds func(web.Condition) bool) (c web.Condition) {
+func (d *daemonProcess) untilCondition(what string, holds func(api.Condition) bool) (c api.Condition) {
 	d.t.Helper()
 	defer func() {
 		if d.t.Failed() {
@@ -117,10 +117,10 @@ func (d *daemonProcess) untilCondition(what string, holds func(web.Condition) bo
 }
 
 // shownCondition returns the condition that describe prints for programs, with or without a daemon.
-func shownCondition(t *testing.T, f *fleet.Fleet) (c web.Condition) {
+func shownCondition(t *testing.T, f *fleet.Fleet) (c api.Condition) {
 	t.Helper()
 	r := provision(t, "describe", "node-01", "--config", f.ConfigFile(), "-o", "json")
-	detail := web.NodeDetail{Condition: &c}
+	detail := api.NodeDetail{Condition: &c}
 	if err := json.Unmarshal([]byte(r.out), &detail); err != nil {
 		t.Fatalf("%v: %+v", err, r)
 	}

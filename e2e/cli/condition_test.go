@@ -14,8 +14,8 @@ import (
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/support/clitest"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // blocking is a way into a blocker. cause returns when an operator has done what its hint asks for.
@@ -26,40 +26,40 @@ type blocking[S any] struct {
 
 // ofRunningCluster follow each other on one site. Each begins with a cluster that is Ready, or without a cause with what the last has left.
 var ofRunningCluster = []blocking[*gitSite]{
-	{web.BlockerSuspended, "suspend", func(s *gitSite) { s.provision("suspend").says(s.t, exitDone) }},
-	{web.BlockerRejected, "two bad commits", func(s *gitSite) {
+	{api.BlockerSuspended, "suspend", func(s *gitSite) { s.provision("suspend").says(s.t, exitDone) }},
+	{api.BlockerRejected, "two bad commits", func(s *gitSite) {
 		s.pushTalos(before, "latest")
 		s.pushTalos("latest", "newest")
 	}},
-	{web.BlockerUnhealthy, "a worker is off", func(s *gitSite) {
+	{api.BlockerUnhealthy, "a worker is off", func(s *gitSite) {
 		if err := s.machine("node-02").PowerOff(s.t.Context()); err != nil {
 			s.t.Fatal(err)
 		}
-		s.d.untilCondition("about the power", func(c web.Condition) bool { return strings.Contains(c.Next, "power on") })
+		s.d.untilCondition("about the power", func(c api.Condition) bool { return strings.Contains(c.Next, "power on") })
 	}},
-	{web.BlockerOnHold, "a held worker is off", func(s *gitSite) {
+	{api.BlockerOnHold, "a held worker is off", func(s *gitSite) {
 		s.provision("hold", "node-02", "--reason", "new memory").says(s.t, exitDone)
 		if err := s.machine("node-02").PowerOff(s.t.Context()); err != nil {
 			s.t.Fatal(err)
 		}
 	}},
-	{web.BlockerUnhealthy, "it is released, and still off", nil},
-	{web.BlockerUnhealthy, "etcd is full", func(s *gitSite) { s.SetEtcdSize("prod", 3<<30, 100<<20) }},
-	{web.BlockerOutOfSync, "a new version", func(s *gitSite) { s.pushTalos(before, "v1.13.5") }},
-	{web.BlockerRolloutBlocked, "a revert of it", func(s *gitSite) { s.pushTalos("v1.13.5", before) }},
-	{web.BlockerRolloutStopped, "stop", func(s *gitSite) {
+	{api.BlockerUnhealthy, "it is released, and still off", nil},
+	{api.BlockerUnhealthy, "etcd is full", func(s *gitSite) { s.SetEtcdSize("prod", 3<<30, 100<<20) }},
+	{api.BlockerOutOfSync, "a new version", func(s *gitSite) { s.pushTalos(before, "v1.13.5") }},
+	{api.BlockerRolloutBlocked, "a revert of it", func(s *gitSite) { s.pushTalos("v1.13.5", before) }},
+	{api.BlockerRolloutStopped, "stop", func(s *gitSite) {
 		defer s.closeGate()()
 		s.pushTalos(before, "v1.13.5")
 		s.stopAt("starting: ", "upgrade")
 	}},
-	{web.BlockerRolloutFailed, "a node is slow to come back", func(s *gitSite) {
+	{api.BlockerRolloutFailed, "a node is slow to come back", func(s *gitSite) {
 		m := s.machine("node-02")
 		boot := m.PausePOST()
 		s.provision("reboot", "--node", m.Name, "--powercycle", "--reboot-timeout", "1s", "--yes").says(s.t, exitFailed)
 		boot()
 		s.d.until("the node to be back", func() bool { return s.running()[m.Name] != "" })
 	}},
-	{web.BlockerCordoned, "an abandoned reboot", func(s *gitSite) {
+	{api.BlockerCordoned, "an abandoned reboot", func(s *gitSite) {
 		defer s.blockDrain()()
 		s.stopAt("draining node-02", "reboot")
 		s.provision("reboot", "--abandon").says(s.t, exitDone)
@@ -67,17 +67,17 @@ var ofRunningCluster = []blocking[*gitSite]{
 			s.t.Fatal(err)
 		}
 	}},
-	{web.BlockerOutOfSync, "a hold, and then the released node", func(s *gitSite) {
+	{api.BlockerOutOfSync, "a hold, and then the released node", func(s *gitSite) {
 		s.pushTalos("v1.13.5", patched)
 		s.provision("upgrade", "--exclude", "node-02", "--yes").says(s.t, exitDone)
 		s.provision("hold", "node-02", "--reason", "new fans").says(s.t, exitDone)
 
-		isLeftOut := func(c web.Condition) bool { return len(c.Blockers) > 0 && c.Blockers[0].Reason == "held" }
+		isLeftOut := func(c api.Condition) bool { return len(c.Blockers) > 0 && c.Blockers[0].Reason == "held" }
 		s.d.untilCondition("about the held node", isLeftOut)
 		pasteNext(s.t, s.Fleet, s.provision("status"))
-		s.d.untilCondition("about the released node", func(c web.Condition) bool { return !isLeftOut(c) })
+		s.d.untilCondition("about the released node", func(c api.Condition) bool { return !isLeftOut(c) })
 	}},
-	{web.BlockerBackup, "the storage was gone", func(s *gitSite) {
+	{api.BlockerBackup, "the storage was gone", func(s *gitSite) {
 		folder := s.backups
 		s.d.stop()
 		if err := os.RemoveAll(folder); err != nil {
@@ -85,16 +85,16 @@ var ofRunningCluster = []blocking[*gitSite]{
 		}
 		writeFile(s.t, folder, "")
 		s.d = startDaemon(s.t, s.Fleet)
-		s.d.untilCondition("about the backup", func(c web.Condition) bool { return c.Has(web.BlockerBackup) })
+		s.d.untilCondition("about the backup", func(c api.Condition) bool { return c.Has(api.BlockerBackup) })
 		if err := os.Remove(folder); err != nil {
 			s.t.Fatal(err)
 		}
 	}},
-	{web.BlockerUnmanaged, "a file is deleted", func(s *gitSite) {
+	{api.BlockerUnmanaged, "a file is deleted", func(s *gitSite) {
 		s.deleteNodeFile("node-03")
 		s.push()
 	}},
-	{web.BlockerRemoval, "stop", func(s *gitSite) {
+	{api.BlockerRemoval, "stop", func(s *gitSite) {
 		defer s.blockDrain()()
 		s.stopAt("draining node-02", "remove", "node-02")
 	}},
@@ -102,7 +102,7 @@ var ofRunningCluster = []blocking[*gitSite]{
 
 // ofRestore follow each other, without a daemon.
 var ofRestore = []blocking[restoreSite]{
-	{web.BlockerRestore, "a kill", func(s restoreSite) {
+	{api.BlockerRestore, "a kill", func(s restoreSite) {
 		s.powerOff("node-03")
 		p, boot := s.pauseAfterWipe()
 		_ = p.cmd.Process.Kill() // end reports a process that goes on
@@ -110,7 +110,7 @@ var ofRestore = []blocking[restoreSite]{
 		boot()
 		s.awaitEmpty("node-01", "node-02")
 	}},
-	{web.BlockerStaleEtcd, "a control plane was off", func(restoreSite) {}},
+	{api.BlockerStaleEtcd, "a control plane was off", func(restoreSite) {}},
 }
 
 // emptySite has machines without Talos, and a daemon.
@@ -120,7 +120,7 @@ type emptySite struct {
 }
 
 var ofInstallation = []blocking[emptySite]{
-	{web.BlockerInstallStopped, "stop", func(s emptySite) {
+	{api.BlockerInstallStopped, "stop", func(s emptySite) {
 		defer s.PausePOST()()
 		s.d.begin()
 		s.d.until("the power-on", func() bool { return s.Machines()[0].Powered() })
@@ -129,7 +129,7 @@ var ofInstallation = []blocking[emptySite]{
 }
 
 var ofSettings = []blocking[generatedSite]{
-	{web.BlockerSettings, "a commit to provision.yaml", func(s generatedSite) {
+	{api.BlockerSettings, "a commit to provision.yaml", func(s generatedSite) {
 		s.laptop.put("provision.yaml", s.shared+"backup: {keep: 3}\n")
 		s.push()
 	}},
@@ -137,7 +137,7 @@ var ofSettings = []blocking[generatedSite]{
 
 // ofRotation runs in TestI24ADaemonFollowsARotationAndShowsHowToFinishIt.
 var ofRotation = []blocking[upgradeSite]{
-	{web.BlockerRotation, "only the first pass is applied", func(s upgradeSite) { s.apply().says(s.t, exitDone) }},
+	{api.BlockerRotation, "only the first pass is applied", func(s upgradeSite) { s.apply().says(s.t, exitDone) }},
 }
 
 // stopAt stops a command when it has printed an event.
@@ -164,15 +164,15 @@ func (s *gitSite) blockDrain() (unblock func()) {
 }
 
 // clears checks that a blocker comes first, and that the command which status prints for it ends it.
-func clears(t *testing.T, f *fleet.Fleet, code string, await func(string, func(web.Condition) bool)) {
+func clears(t *testing.T, f *fleet.Fleet, code string, await func(string, func(api.Condition) bool)) {
 	t.Helper()
-	await(code, func(c web.Condition) bool { return len(c.Blockers) > 0 && c.Blockers[0].Code == code })
+	await(code, func(c api.Condition) bool { return len(c.Blockers) > 0 && c.Blockers[0].Code == code })
 	pasteNext(t, f, provision(t, "status", "--config", f.ConfigFile()))
-	await("without "+code, func(c web.Condition) bool { return !c.Has(code) })
+	await("without "+code, func(c api.Condition) bool { return !c.Has(code) })
 }
 
-func (d *daemonProcess) awaiter() func(string, func(web.Condition) bool) {
-	return func(what string, holds func(web.Condition) bool) { d.untilCondition(what, holds) }
+func (d *daemonProcess) awaiter() func(string, func(api.Condition) bool) {
+	return func(what string, holds func(api.Condition) bool) { d.untilCondition(what, holds) }
 }
 
 func TestI24TheNextCommandClearsEveryBlocker(t *testing.T) {
@@ -201,7 +201,7 @@ func TestI24TheNextCommandClearsEveryBlocker(t *testing.T) {
 			pasteNext(t, s.Fleet, provision(t, "status", "--config", s.ConfigFile()))
 			s.d.stop() // the command only restarts a systemd service
 			s.d = startDaemon(t, s.Fleet)
-			s.d.untilCondition("without "+row.code, func(c web.Condition) bool { return !c.Has(row.code) })
+			s.d.untilCondition("without "+row.code, func(c api.Condition) bool { return !c.Has(row.code) })
 		}
 	})
 	t.Run("an installation", func(t *testing.T) {
@@ -225,7 +225,7 @@ func TestI24TheNextCommandClearsEveryBlockerOfARestore(t *testing.T) {
 	t.Setenv("SOPS_AGE_KEY_FILE", s.key)
 	for _, row := range ofRestore {
 		row.cause(s)
-		clears(t, s.Fleet, row.code, func(what string, holds func(web.Condition) bool) {
+		clears(t, s.Fleet, row.code, func(what string, holds func(api.Condition) bool) {
 			if c := shownCondition(t, s.Fleet); !holds(c) {
 				t.Fatalf("the condition is not %s: %+v", what, c)
 			}
@@ -235,7 +235,7 @@ func TestI24TheNextCommandClearsEveryBlockerOfARestore(t *testing.T) {
 
 func TestI24EveryBlockerHasARow(t *testing.T) {
 	t.Parallel()
-	source, err := os.ReadFile(filepath.Join("..", "..", "provisioner", "web", "condition.go"))
+	source, err := os.ReadFile(filepath.Join("..", "..", "provisioner", "api", "condition.go"))
 	codes := regexp.MustCompile(`(?m)^\tBlocker\w+ += "(.*)"`).FindAllStringSubmatch(string(source), -1)
 	if err != nil || len(codes) == 0 {
 		t.Fatal("no codes were found", err)

@@ -15,9 +15,9 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // operator has a cluster that talosctl has configured, a git repository, and a key of sops.
@@ -201,7 +201,7 @@ func TestAClusterOfTalosctlIsAdoptedAndThenFollowsItsCommits(t *testing.T) {
 	o.commit(nil)
 	d := launchDaemon(t, o.Fleet, o.env...)
 	d.until("the first comparison", func() bool { return d.isEqual(3) })
-	if all, err := d.Comparisons(t.Context()); err != nil || len(all[0].Running) != 3 || slices.ContainsFunc(all[0].Running, func(n web.RunningNode) bool {
+	if all, err := d.Comparisons(t.Context()); err != nil || len(all[0].Running) != 3 || slices.ContainsFunc(all[0].Running, func(n api.RunningNode) bool {
 		return n.Role == "" || !strings.HasPrefix(n.TalosVersion, "v1.") || n.KubernetesVersion == n.TalosVersion
 	}) {
 		t.Errorf("the comparison does not say what runs: %+v, %v", all, err)

@@ -18,6 +18,7 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -61,7 +62,7 @@ func (s containerSite) restart(m *fleet.Machine, c talosnode.Container) {
 }
 
 // blocks returns the nodes that the plan of a command refuses with a code.
-func (s containerSite) blocks(code rollout.Code, command ...string) (nodes []string) {
+func (s containerSite) blocks(code finding.Code, command ...string) (nodes []string) {
 	s.t.Helper()
 	r := s.provision(slices.Concat(command, []string{"--cluster", "prod", "--no-drain", "--dry-run", "-o", "json"})...)
 	var plan rollout.Plan
@@ -126,11 +127,11 @@ func TestI14AContainerWithAnotherOrNoNodeIDIsNotTheNode(t *testing.T) {
 			s.provision("config", "diff", "--cluster", "prod").says(t, exitFailed, "node ID")
 			s.provision("plan", "--cluster", "prod").says(t, exitDone, "could not be compared", "node ID")
 			s.patch(sysctlPatch)
-			if got := s.blocks(rollout.CodeWrongMachine, "config", "apply"); !slices.Equal(got, []string{"node-02"}) {
+			if got := s.blocks(finding.CodeWrongMachine, "config", "apply"); !slices.Equal(got, []string{"node-02"}) {
 				t.Errorf("wrong machines: %q, want node-02", got)
 			}
-			s.applyConfig().says(t, exitRefused, string(rollout.CodeWrongMachine))
-			s.provision("remove", "node-02", "--cluster", "prod", "--yes").says(t, exitRefused, string(rollout.CodeWrongMachine))
+			s.applyConfig().says(t, exitRefused, string(finding.CodeWrongMachine))
+			s.provision("remove", "node-02", "--cluster", "prod", "--yes").says(t, exitRefused, string(finding.CodeWrongMachine))
 			s.untouched()
 		})
 	}
@@ -140,7 +141,7 @@ func TestAPlanThatNeedsARebootOfAContainerIsBlocked(t *testing.T) {
 	s := newContainerSite(t, fleet.Config{})
 	s.patch(filePatch)
 	for _, command := range [][]string{{"reboot"}, {"upgrade", "--to", after}, {"upgrade", "--to", after, "--method", "pxe"}, {"config", "apply"}} {
-		if got, want := s.blocks(rollout.CodeContainer, command...), []string{"node-01", "node-02", "node-03"}; !slices.Equal(got, want) {
+		if got, want := s.blocks(finding.CodeContainer, command...), []string{"node-01", "node-02", "node-03"}; !slices.Equal(got, want) {
 			t.Errorf("%q is blocked for %q, want %q", command, got, want)
 		}
 		s.provision(slices.Concat(command, []string{"--cluster", "prod", "--no-drain", "--single-node", "--yes"})...).says(t, exitRefused)

@@ -8,11 +8,12 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/status/health"
 )
 
 // verdictIs checks the status of `cluster health`, and that it has exactly these codes.
-func (s upgradeSite) verdictIs(status health.Status, codes ...string) (report health.Report) {
+func (s upgradeSite) verdictIs(status verdict.Status, codes ...string) (report health.Report) {
 	s.t.Helper()
 	r := s.provision("cluster", "health", "-o", "json")
 	if err := json.Unmarshal([]byte(r.out), &report); err != nil {
@@ -61,29 +62,29 @@ func TestI12AReservedFlagIsRefusedBeforeItIsTried(t *testing.T) {
 func TestAClusterWithASecondNetworkIsHealthyAndRollsOut(t *testing.T) {
 	t.Parallel()
 	s := newPatchedSite(t, fleet.Config{Kubernetes: true, TwoNetworks: true, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3, Workers: 1}}})
-	s.verdictIs(health.Healthy)
+	s.verdictIs(verdict.Healthy)
 	put(t, s.Fleet, "p.yaml", fmt.Sprintf(`machine: {kubelet: {nodeIP: {validSubnets: [%s]}}}`, s.SecondNetwork()))
 	s.provision("config", "apply", "--yes").says(t, exitDone, "4 changed")
 	s.provision("reboot", "--yes").says(t, exitDone, "4 rebooted")
-	s.verdictIs(health.Healthy)
+	s.verdictIs(verdict.Healthy)
 }
 
 func TestDefragFreesEachMemberAndEndsNoSpace(t *testing.T) {
 	t.Parallel()
 	s := newPatchedSite(t, fleet.Config{Kubernetes: true, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3, Workers: 1}}})
 	s.SetEtcdSize("prod", 1800<<20, 100<<20)
-	if report := s.verdictIs(health.Healthy, "etcd-size"); len(report.Etcd) != 3 || report.Etcd[0].Quota != 2<<30 || len(report.Certificates) != 5 {
+	if report := s.verdictIs(verdict.Healthy, "etcd-size"); len(report.Etcd) != 3 || report.Etcd[0].Quota != 2<<30 || len(report.Certificates) != 5 {
 		t.Errorf("the limits are %+v and %+v", report.Etcd, report.Certificates)
 	}
 	s.SetEtcdSize("prod", 3<<30, 100<<20)
-	if report := s.verdictIs(health.Unhealthy, "etcd-alarm"); report.Drifted {
+	if report := s.verdictIs(verdict.Unhealthy, "etcd-alarm"); report.Drifted {
 		t.Error("an alarm is taken for drift")
 	}
 	s.provision("cluster", "defrag", "--yes").says(t, exitDone, "NOSPACE is disarmed")
 	if done := s.Clusters()[0].Defragmented; !slices.Equal(slices.Sorted(slices.Values(done)), threePlanes) {
 		t.Errorf("%v were defragmented", done)
 	}
-	s.verdictIs(health.Healthy)
+	s.verdictIs(verdict.Healthy)
 }
 
 func TestAFullEtcdDoesNotBlockALargerQuota(t *testing.T) {
@@ -93,7 +94,7 @@ func TestAFullEtcdDoesNotBlockALargerQuota(t *testing.T) {
 	s.provision("cluster", "defrag", "--yes").says(t, exitRefused, "quota-backend-bytes")
 	put(t, s.Fleet, "p.yaml", `cluster: {etcd: {extraArgs: {quota-backend-bytes: "8589934592"}}}`)
 	s.provision("config", "apply", "--yes").says(t, exitDone, "3 changed")
-	if report := s.verdictIs(health.Healthy); len(report.Etcd) != 3 || report.Etcd[2].Quota != 8<<30 {
+	if report := s.verdictIs(verdict.Healthy); len(report.Etcd) != 3 || report.Etcd[2].Quota != 8<<30 {
 		t.Errorf("the databases are %+v", report.Etcd)
 	}
 }
@@ -106,7 +107,7 @@ func TestI21AManifestThatTalosCannotParseIsNamedByTheInstallationAndByHealth(t *
 	s := upgradeSite{t, f}
 	edit(t, f, "provision.yaml", "minRebootInterval: 10s", "minRebootInterval: 10s\n  readyTimeout: 20s")
 	s.provision("install", "--yes").says(t, exitFailed, "k8s.ExtraManifestController")
-	if report := s.verdictIs(health.Unhealthy, "controller-failing"); !strings.Contains(report.Check.Error, "quotas") {
+	if report := s.verdictIs(verdict.Unhealthy, "controller-failing"); !strings.Contains(report.Check.Error, "quotas") {
 		t.Errorf("the manifest is not named: %s", report.Check.Error)
 	}
 }

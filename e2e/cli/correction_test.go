@@ -13,7 +13,7 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -306,7 +306,7 @@ func TestAControlPlaneThatLosesItsDiskBeforeTheBootstrapIsReinstalledByThePrinte
 	s.provision("bmc", "power", "on", "--node", "node-02", "--yes").says(t, exitDone)
 
 	run := startProcessOn(t, s.Fleet, "prod")
-	run.await("that node-02 is held", func(e store.Event) bool { return e.Node == "node-02" && e.State == string(install.Held) })
+	run.await("that node-02 is held", func(e store.Event) bool { return e.Node == "node-02" && e.State == string(lifecycle.Held) })
 
 	if err := run.cmd.Process.Signal(syscall.SIGKILL); err != nil {
 		t.Fatal(err)

@@ -14,8 +14,8 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/support/kubeapps"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 var oneAndTwoWorkers = []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 2}}
@@ -160,7 +160,7 @@ func TestI24TheDaemonAppliesTheConfigThatIsPushedAfterAFailedUpgrade(t *testing.
 		}
 	}}
 	s := newGitSite(t, config, "  autoUpgrade: true\n  autoConfigure: true\n", "")
-	hasFailed := func(c web.Condition) bool { return c.Has(web.BlockerRolloutFailed) && c.Running == "" }
+	hasFailed := func(c api.Condition) bool { return c.Has(api.BlockerRolloutFailed) && c.Running == "" }
 	s.pushTalos(before, broken)
 	s.d.untilCondition("failed", hasFailed)
 	failure, installers := s.findFailure(), s.machine("node-02").Installers()
@@ -288,7 +288,7 @@ func TestI24ADaemonTakesARevertAndTheRemovalOfADeadNodeBeforeAFailedReboot(t *te
 	put(t, s.Fleet, "p.yaml", labelPatch)
 	s.push()
 	s.d.until("the config", func() bool { return wasConfigured(s.machine("node-01")) })
-	s.d.untilCondition("failed again", func(c web.Condition) bool { return c.Has(web.BlockerRolloutFailed) && c.Running == "" })
+	s.d.untilCondition("failed again", func(c api.Condition) bool { return c.Has(api.BlockerRolloutFailed) && c.Running == "" })
 	s.wantCordoned() // the drain was undone
 
 	s.kill("node-03")
@@ -312,7 +312,7 @@ func TestAConfigChangeBesideAStoppedRolloutReportsItsNodesThroughADaemon(t *test
 	put(t, s.Fleet, "p.yaml", labelPatch)
 	s.push()
 	s.provision("config", "apply", "--yes").says(t, exitDone, "2 changed, 0 failed")
-	if c := shownCondition(t, s.Fleet); !c.Has(web.BlockerRolloutStopped) {
+	if c := shownCondition(t, s.Fleet); !c.Has(api.BlockerRolloutStopped) {
 		t.Errorf("the condition is %+v", c)
 	}
 	s.provision("resume").says(t, exitDone, "1 rebooted")

@@ -10,11 +10,12 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/support/clitest"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/daemon/controllers"
 	"github.com/talos-provision/provision/provisioner/job/outofband"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/status/health"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func readPowerStates(t *testing.T, r result) map[string]bmc.PowerState {
@@ -78,7 +79,7 @@ func TestI26ALaptopWithOnlyTheTokenGetsHealthAndPowerAndCanPasteFromTheDashboard
 	t.Parallel()
 	s := probedSite(t, fleet.Config{Clusters: prodOf(1, 1).Clusters}, "")
 	remote := newRemoteSite(t, s.Fleet)
-	remote.daemon.untilVerdict(web.ClusterHealthy)
+	remote.daemon.untilVerdict(api.ClusterHealthy)
 	laptop := bootedSite{t, t.TempDir()}
 	if err := os.CopyFS(laptop.path("nodes"), os.DirFS(filepath.Join(folderOf(s.Fleet), "nodes"))); err != nil {
 		t.Fatal(err)
@@ -105,7 +106,7 @@ func TestI26ALaptopWithOnlyTheTokenGetsHealthAndPowerAndCanPasteFromTheDashboard
 	}
 	r := laptop.apart(nil, "cluster", "health", "prod", "-o", "json")
 	var report health.Report
-	if err := json.Unmarshal([]byte(r.out), &report); err != nil || r.status != exitFailed || report.Status != health.Unhealthy || len(report.Nodes[1].Problems) == 0 {
+	if err := json.Unmarshal([]byte(r.out), &report); err != nil || r.status != exitFailed || report.Status != verdict.Unhealthy || len(report.Nodes[1].Problems) == 0 {
 		t.Errorf("%v: %+v", err, r)
 	}
 	laptop.apart(nil, "cluster", "health", "prod", "--node", "node-01").says(t, exitDone)

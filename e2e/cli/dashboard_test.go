@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // A new user has no token. The command prints a link that logs the browser in.
@@ -42,7 +42,7 @@ func TestTheDashboardIsOpenedByALink(t *testing.T) {
 	}
 
 	r = provision(t, "dashboard", "--read-only", "--config", f.ConfigFile(), "-o", "json")
-	var got web.LoginLink
+	var got api.LoginLink
 	if err := json.Unmarshal([]byte(r.out), &got); err != nil || got.Role != "read" || time.Until(got.Expires) > time.Minute || time.Until(got.Expires) < 0 {
 		t.Fatalf("the link is %+v, %v: %s", got, err, r.err)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // newDataSite has workers from node-02 on, each with a file system on /dev/vdd.
@@ -134,7 +134,7 @@ func TestI31AFirstInstallationKeepsDataThatNoPlanHasShown(t *testing.T) {
 	}
 
 	nodes := planned(t, f, "prod")
-	if nodes["node-01"].Action != install.ActionDone || nodes["node-02"].Cause != install.CauseVolumes {
+	if nodes["node-01"].Action != api.ActionDone || nodes["node-02"].Cause != api.CauseVolumes {
 		t.Errorf("the preinstalled server is %s, and the other is held for %q", nodes["node-01"].Action, nodes["node-02"].Cause)
 	}
 
@@ -150,8 +150,8 @@ func TestI31ARunningNodeKeepsItsDataWhileKubernetesIsDown(t *testing.T) {
 
 	s.writeHostFile("node-02", directory+"/pvc-1/rows")
 	reinstall := strings.Fields("--node node-02 --reinstall node-02 --no-drain")
-	wantPlan(t, planned(t, s.Fleet, "prod", reinstall...), install.ActionHold, install.CauseVolumes)
-	wantPlan(t, planned(t, s.Fleet, "prod", append(reinstall, "--wipe-volumes", directory)...), install.ActionInstall, "")
+	wantPlan(t, planned(t, s.Fleet, "prod", reinstall...), api.ActionHold, api.CauseVolumes)
+	wantPlan(t, planned(t, s.Fleet, "prod", append(reinstall, "--wipe-volumes", directory)...), api.ActionInstall, "")
 
 	printed := s.refusesTwice("wipe", "node-03", "--disk", "/dev/vdd")
 	s.wantHarmed()

@@ -13,8 +13,8 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/internal/undertest"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/backup/agekeys"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 var loneControlPlane = fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}}}
@@ -35,7 +35,7 @@ func TestI31WithoutAnySettingALostEtcdIsRestoredByThePrintedStep(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if verified := backupData[web.VerifiedSnapshot](site, "verify", "prod"); !verified.Encrypted || verified.Ownership != "own" {
+	if verified := backupData[api.VerifiedSnapshot](site, "verify", "prod"); !verified.Encrypted || verified.Ownership != "own" {
 		t.Errorf("the snapshot of the upgrade is %+v", verified)
 	}
 
@@ -74,14 +74,14 @@ func TestAFailingDefaultBackupIsShownAndBlocksNoRollout(t *testing.T) {
 	s.upgradeTo(after, "--single-node", "--yes").says(t, exitDone, "note (snapshot-failed)", "continuing without an etcd snapshot")
 	s.allRun(after)
 
-	startDaemon(t, s.Fleet).untilCondition("degraded", func(c web.Condition) bool { return c.Has(web.BlockerBackup) })
+	startDaemon(t, s.Fleet).untilCondition("degraded", func(c api.Condition) bool { return c.Has(api.BlockerBackup) })
 }
 
 func TestADaemonBacksUpWithoutASettingAndAnIntervalOfZeroEndsThat(t *testing.T) {
 	t.Parallel()
 
 	s := newUpgradeSite(t, loneControlPlane)
-	list := func() []web.Snapshot { return backupData[[]web.Snapshot](s, "list", "prod") }
+	list := func() []api.Snapshot { return backupData[[]api.Snapshot](s, "list", "prod") }
 
 	d := startDaemon(t, s.Fleet)
 	s.eventually("a scheduled snapshot", func() bool { return len(list()) > 0 })
@@ -107,10 +107,10 @@ func TestAClusterWithoutTheKeyOfItsEtcdCAGetsNeitherPlainSnapshotsNorAnAlarm(t *
 	edit(t, s.Fleet, "provision.yaml", "upgrade:\n", "upgrade:\n  snapshots: "+plain+"\n")
 
 	d := startDaemon(t, s.Fleet)
-	d.untilCondition("Ready", func(c web.Condition) bool { return c.Status == web.ConditionReady })
+	d.untilCondition("Ready", func(c api.Condition) bool { return c.Status == api.ConditionReady })
 	d.stop()
 
-	if all := backupData[[]web.Snapshot](s, "list", "prod"); len(all) > 0 {
+	if all := backupData[[]api.Snapshot](s, "list", "prod"); len(all) > 0 {
 		t.Errorf("the daemon has stored %+v", all)
 	}
 }
@@ -122,7 +122,7 @@ func TestASnapshotFromBeforeARotationIsRestoredWithTheNewBundleAlone(t *testing.
 	s := restoreSite{upgradeSite: site.upgradeSite}
 
 	s.StoreData("prod", "backed up")
-	taken := backupData[web.TakenSnapshot](s.upgradeSite, "take", "prod")
+	taken := backupData[api.TakenSnapshot](s.upgradeSite, "take", "prod")
 	s.StoreData("prod", "newer")
 
 	s.provision("cluster", "rotate", "prod", "--secrets", "talos-ca", "--single-node", "--yes").says(t, exitDone)

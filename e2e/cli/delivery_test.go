@@ -15,7 +15,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -196,8 +196,8 @@ func TestArgumentsThatFetchAnotherConfigAreRefusedWithDeliveryByURL(t *testing.T
 	edit(t, f, "nodes/_defaults.yaml", "pti=on", "pti=on talos.config=http://127.0.0.1/c.yaml")
 	r, last := provisionCluster(t, f, "prod")
 	e := last["node-01"]
-	if r.status != exitFailed || e.Message != string(install.CauseArguments) || !strings.Contains(e.Error, "talos.config=") {
-		t.Errorf("status %d, last event %+v; want %q", r.status, e, install.CauseArguments)
+	if r.status != exitFailed || e.Message != string(api.CauseArguments) || !strings.Contains(e.Error, "talos.config=") {
+		t.Errorf("status %d, last event %+v; want %q", r.status, e, api.CauseArguments)
 	}
 	untouched(t, f.Machines()...)
 }

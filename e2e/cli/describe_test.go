@@ -14,8 +14,8 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func twoDisks(m *fleet.Machine) {
@@ -25,7 +25,7 @@ func twoDisks(m *fleet.Machine) {
 func describedHardware(t *testing.T, f *fleet.Fleet) *store.Hardware {
 	t.Helper()
 	r := provision(t, "describe", "node-01", "--config", f.ConfigFile(), "-o", "json")
-	var d web.NodeDetail
+	var d api.NodeDetail
 	if err := json.Unmarshal([]byte(r.out), &d); err != nil || d.Record == nil || d.Record.Hardware == nil {
 		t.Fatalf("there is no hardware (%v): %s%s", err, r.out, r.err)
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/health"
 )
@@ -85,7 +85,7 @@ func (s upgradeSite) wantHarmed(want ...string) {
 }
 
 // wantPlan checks the action and cause of every node of a plan.
-func wantPlan(t *testing.T, nodes map[string]install.PlanNode, action install.Action, cause install.Cause) {
+func wantPlan(t *testing.T, nodes map[string]api.PlanNode, action api.Action, cause api.Cause) {
 	t.Helper()
 	for name, n := range nodes {
 		if n.Action != action || n.Cause != cause {
@@ -101,7 +101,7 @@ func TestI1ANodeWhoseTalosAndBMCShowTwoMachinesIsHeldByEveryCommand(t *testing.T
 	s.exchangeBMCs("node-01", "node-02")
 	for _, args := range [][]string{nil, {"--node", "node-02"}, {"--node", "node-02", "--reinstall", "node-02"}} {
 		nodes := planned(t, s.Fleet, "prod", args...)
-		wantPlan(t, nodes, install.ActionHold, install.CauseIdentity)
+		wantPlan(t, nodes, api.ActionHold, api.CauseIdentity)
 		for _, m := range s.Machines() {
 			if reason := strings.ToLower(nodes["node-02"].Reason); !strings.Contains(reason, strings.ToLower(m.Hardware.UUID)) {
 				t.Errorf("with %v the reason does not name the machine of %s: %s", args, m.Name, reason)
@@ -113,12 +113,12 @@ func TestI1ANodeWhoseTalosAndBMCShowTwoMachinesIsHeldByEveryCommand(t *testing.T
 
 	// Without an ip, the machine tells as which node it runs.
 	s.dropIPs(first, second)
-	wantPlan(t, planned(t, s.Fleet, "prod", "--node", "node-02", "--reinstall", "node-02"), install.ActionHold, install.CauseIdentity)
+	wantPlan(t, planned(t, s.Fleet, "prod", "--node", "node-02", "--reinstall", "node-02"), api.ActionHold, api.CauseIdentity)
 
 	// Without any answer, the other node's file claims a value of the machine.
 	s.cut(fleet.CutTalos)
 	edit(t, s.Fleet, "nodes/prod/node-01.yaml", "install:", "mac: "+first.Hardware.MACs[0]+"\ninstall:")
-	wantPlan(t, planned(t, s.Fleet, "prod", "--node", "node-02", "--reinstall", "node-02"), install.ActionHold, install.CauseIdentity)
+	wantPlan(t, planned(t, s.Fleet, "prod", "--node", "node-02", "--reinstall", "node-02"), api.ActionHold, api.CauseIdentity)
 	s.wantHarmed()
 }
 
@@ -129,7 +129,7 @@ func TestI14AMachineIsNotWipedWhileItsNodeStillAnswers(t *testing.T) {
 	s.dropDefaults("machineConfig", "talosconfig")
 	s.exchangeBMCs("node-02", "node-03")
 	r, last := provisionCluster(t, s.Fleet, "prod", "--node", "node-02", "--reinstall", "node-02")
-	if e := last["node-02"]; r.status != exitRefused || e.Cause != string(install.CauseIdentity) {
+	if e := last["node-02"]; r.status != exitRefused || e.Cause != string(api.CauseIdentity) {
 		t.Errorf("status %d, last event %+v", r.status, e)
 	}
 	if harms := s.machine("node-03").Harms(); len(harms) != 1 || harms[0].Wipe != "" {
@@ -142,9 +142,9 @@ func TestI13AControlPlaneWithoutAMachineConfigIsKnownByItsLabel(t *testing.T) {
 	s := running(t, 3, 0, nil)
 	s.dropDefaults("machineConfig", "talosconfig")
 	all := []string{"--reinstall", "node-[01-03]"}
-	wantPlan(t, planned(t, s.Fleet, "prod", all...), install.ActionHold, install.CauseEtcd)
+	wantPlan(t, planned(t, s.Fleet, "prod", all...), api.ActionHold, api.CauseEtcd)
 	s.provision(append(all, "--yes")...).says(t, exitRefused, "--accept-data-loss")
-	wantPlan(t, planned(t, s.Fleet, "prod", append(all, "--accept-data-loss")...), install.ActionInstall, "")
+	wantPlan(t, planned(t, s.Fleet, "prod", append(all, "--accept-data-loss")...), api.ActionInstall, "")
 
 	edit(t, s.Fleet, "nodes/prod/node-01.yaml", "role: controlplane", "rack: r1")
 	asked := provisionAt(t, strings.NewReader("no\n"), true, "--config", s.ConfigFile(), "--cluster", "prod", "--node", "node-01", "--reinstall", "node-01")
@@ -160,13 +160,13 @@ func TestI2MembersOfARunningClusterAreFoundWithoutTheirIP(t *testing.T) {
 	t.Parallel()
 	s := running(t, 1, 2, nil)
 	s.dropIPs(s.Machines()...)
-	wantPlan(t, planned(t, s.Fleet, "prod"), install.ActionDone, "")
+	wantPlan(t, planned(t, s.Fleet, "prod"), api.ActionDone, "")
 
 	// Without machine configs, only the cluster knows the addresses.
 	s.dropDefaults("machineConfig")
 	stale := "ip: " + s.machine("node-03").IP.Next().Next().String() + "\n"
 	edit(t, s.Fleet, "nodes/prod/node-03.yaml", "install:", stale+"install:")
-	wantPlan(t, planned(t, s.Fleet, "prod"), install.ActionHold, install.CauseConfigured)
+	wantPlan(t, planned(t, s.Fleet, "prod"), api.ActionHold, api.CauseConfigured)
 	s.provision("--yes").says(t, exitRefused)
 	s.wantHarmed()
 
@@ -201,7 +201,7 @@ func TestI11AnUpgradeNotesThatItsMachinesAreInstalled(t *testing.T) {
 	s := running(t, 1, 1, nil)
 	s.provision(slices.Concat([]string{"upgrade", "--to", after, "--single-node", "--yes"}, withoutKubernetes)...).says(t, exitDone)
 	s.cut(fleet.CutTalos)
-	wantPlan(t, planned(t, s.Fleet, "prod"), install.ActionHold, install.CauseConfigured)
+	wantPlan(t, planned(t, s.Fleet, "prod"), api.ActionHold, api.CauseConfigured)
 }
 
 func TestI14ARunningClusterOutOfReachCostsOneReboot(t *testing.T) {
@@ -233,7 +233,7 @@ func TestI14AnAutomaticInstallLeavesAMachineThatIsOnToAPersonOrAKey(t *testing.T
 	d.until("the first inventory", func() bool { return len(d.marks()) > 0 })
 	d.afterEdit(func() { mark(t, f, "node-02") })
 	first := d.finished()
-	if held := first.Summary.Held; len(held) != 1 || held[0].Cause != string(install.CauseInUse) {
+	if held := first.Summary.Held; len(held) != 1 || held[0].Cause != string(api.CauseInUse) {
 		t.Errorf("the run has held %+v, want node-02 because it may be in use", held)
 	}
 	untouched(t, f.Machines()...)
@@ -273,7 +273,7 @@ func TestI15TheWorkOfARestoredBackupDoesNotGoOn(t *testing.T) {
 		}
 	}
 	// Even the same command finds that the installation which was to be wiped is gone.
-	wantPlan(t, planned(t, s.Fleet, "prod", "--node", "node-02", "--reinstall", "node-02"), install.ActionDone, "")
+	wantPlan(t, planned(t, s.Fleet, "prod", "--node", "node-02", "--reinstall", "node-02"), api.ActionDone, "")
 	provision(t, reinstall...).says(t, exitDone)
 	if now := s.machine("node-02").Harms(); len(now) != harms {
 		t.Errorf("node-02 suffered %+v after the restore", now[harms:])

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 var singleNode = fleet.Cluster{Name: "prod", ControlPlanes: 1}
@@ -66,7 +66,7 @@ func TestI28ANodeWhoseFirmwarePrefersAnotherDiskFailsUntilItsBootOrderIsFixed(t 
 	edit(t, s.Fleet, "provision.yaml", "installTimeout: 2m", "installTimeout: 2s")
 	_, last := provisionCluster(t, s.Fleet, "prod")
 	failure := last["node-01"]
-	if failure.Cause != string(install.CauseNotInstalled) || !strings.Contains(failure.Error, "/dev/vdb") || !strings.Contains(failure.Hint, "/dev/vda") {
+	if failure.Cause != string(api.CauseNotInstalled) || !strings.Contains(failure.Error, "/dev/vdb") || !strings.Contains(failure.Hint, "/dev/vda") {
 		t.Fatalf("want a failure that names both disks, got %+v", failure)
 	}
 

@@ -10,10 +10,11 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/status/health"
 )
 
 func (s upgradeSite) undergo(node string, events ...string) {
@@ -231,7 +232,7 @@ func TestI9ThePlanOfARebootNamesPendingBIOSSettingsWithoutTheirValues(t *testing
 	})
 
 	r := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne, Profile: profile}).rebootWorker("--dry-run")
-	r.says(t, exitDone, string(rollout.CodeBIOSPending), "IscsiChapSecret", "--powercycle")
+	r.says(t, exitDone, string(finding.CodeBIOSPending), "IscsiChapSecret", "--powercycle")
 
 	if strings.Contains(r.out, secret) {
 		t.Errorf("the plan shows the value: %s", r.out)
@@ -245,7 +246,7 @@ func TestHealthNotesBIOSVersionsThatDifferWithinAModel(t *testing.T) {
 		m.BIOSVersion = "1.13." + m.Name[len(m.Name)-1:]
 	}})
 
-	s.verdictIs(health.Healthy, "bios-differs")
+	s.verdictIs(verdict.Healthy, "bios-differs")
 }
 
 func TestI16ADeadNodeThatComesBackDuringItsRemovalIsKept(t *testing.T) {

@@ -24,9 +24,8 @@ import (
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/internal/system/sudo"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // asProvision is an environment variable that makes this test binary behave as the real program.
@@ -183,8 +182,8 @@ func noSessions(t *testing.T, f *fleet.Fleet) {
 
 // printedPlan has fields of `provision plan -o json`.
 type printedPlan struct {
-	install.Plan
-	Rollouts   []web.Rollout
+	api.Plan
+	Rollouts   []api.Rollout
 	Uncompared []string
 	Unlisted   []string
 	Summary    string

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 func TestHealthzSaysHowTheDaemonIs(t *testing.T) {
@@ -21,7 +21,7 @@ func TestHealthzSaysHowTheDaemonIs(t *testing.T) {
 		}
 	}
 	r := provision(t, "healthz", "--ready", "-o", "json", "--config", f.ConfigFile())
-	var health web.Health
+	var health api.Health
 	if err := json.Unmarshal([]byte(r.out), &health); err != nil || !health.OK || len(health.Checks) == 0 {
 		t.Errorf("as JSON: %v: %s", err, r.out)
 	}

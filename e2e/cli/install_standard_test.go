@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/status/health"
+	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 )
 
 func (s upgradeSite) reinstallAlone(node string, args ...string) result {
@@ -56,5 +56,5 @@ func TestI17AHealthyNodeIsOnlyReinstalledAfterTheBrokenControlPlanes(t *testing.
 	}
 
 	s.reinstallAlone("node-03").says(t, exitDone)
-	s.verdictIs(health.Healthy)
+	s.verdictIs(verdict.Healthy)
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // scriptedHook is a hook around each node, whose steps run shell scripts that a test may replace.
@@ -55,7 +55,7 @@ func TestI24AKilledRemovalIsShownAndCanBeEndedWithoutItsFile(t *testing.T) {
 	s := newWipeSite(t, before)
 	h := s.addScriptedHook()
 	s.killInHook(h, "remove node-02")
-	if c := shownCondition(t, s.Fleet); !c.Has(web.BlockerRemoval) {
+	if c := shownCondition(t, s.Fleet); !c.Has(api.BlockerRemoval) {
 		t.Fatalf("the condition is %+v", c)
 	}
 	writeFile(t, h.before, "echo false >"+h.after)

@@ -12,7 +12,7 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // These tests repeat problems that others have reported about network boot and installs. Each test
@@ -42,8 +42,8 @@ func TestIssue6696AnInstallationOnTheDiskIsFoundAndKept(t *testing.T) {
 				t.Fatal(err)
 			}
 			r, last := provisionCluster(t, f, "prod")
-			if e := last["node-01"]; r.status != exitRefused || e.Message != string(install.CauseConfigured) || !strings.Contains(e.Hint, "--reinstall") {
-				t.Errorf("status %d, last event %+v; want %q", r.status, e, install.CauseConfigured)
+			if e := last["node-01"]; r.status != exitRefused || e.Message != string(api.CauseConfigured) || !strings.Contains(e.Hint, "--reinstall") {
+				t.Errorf("status %d, last event %+v; want %q", r.status, e, api.CauseConfigured)
 			}
 			if diff := cmp.Diff(before, m.Disk.State()); diff != "" {
 				t.Errorf("the disk (-before +after):\n%s", diff)
@@ -101,8 +101,8 @@ func TestIssue41AServedImageIsNoBootedMachine(t *testing.T) {
 	edit(t, f, "provision.yaml", "attempts: 2", "attempts: 1")
 	r, last := provisionCluster(t, f, "prod")
 	e := last["node-01"]
-	if r.status != exitFailed || e.Message != string(install.CauseKernelNeverCameUp) || strings.Contains(r.out, `"Maintenance"`) {
-		t.Errorf("status %d, last event %+v; want %q", r.status, e, install.CauseKernelNeverCameUp)
+	if r.status != exitFailed || e.Message != string(api.CauseKernelNeverCameUp) || strings.Contains(r.out, `"Maintenance"`) {
+		t.Errorf("status %d, last event %+v; want %q", r.status, e, api.CauseKernelNeverCameUp)
 	}
 }
 

@@ -19,9 +19,8 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/cli"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // jobSite is a daemon in whose cluster no job can finish: a hook waits before each node, and no machine passes its POST.
@@ -31,7 +30,7 @@ type jobSite struct {
 	// waiting is created by the hook.
 	waiting, dashboard string
 	browser            *http.Client
-	identities         web.Identities
+	identities         api.Identities
 }
 
 func newJobSite(t *testing.T, drains bool) *jobSite {
@@ -45,7 +44,7 @@ func newJobSite(t *testing.T, drains bool) *jobSite {
 	if err := errors.Join(errHost, errKey); err != nil {
 		t.Fatal(err)
 	}
-	s.dashboard, s.identities = net.JoinHostPort(host, "9090"), web.Identities(key)
+	s.dashboard, s.identities = net.JoinHostPort(host, "9090"), api.Identities(key)
 	edit(t, s.Fleet, "provision.yaml", "upgrade:\n", fmt.Sprintf("admin: {listen: '%s'}\nupgrade:\n"+
 		"  hooks: [{name: wait, around: node, before: {program: [sh, -c, 'touch %s; exec sleep 600']}}]\n", s.dashboard, s.waiting))
 	s.daemon = startDaemon(t, s.Fleet)
@@ -64,10 +63,10 @@ func (s *jobSite) hookWaits() bool { return os.Remove(s.waiting) == nil }
 
 func (s *jobSite) etcdIsWiped() bool {
 	return !slices.ContainsFunc(s.Machines(), func(m *fleet.Machine) bool { return m.Disk.State().EtcdMember != 0 }) &&
-		!slices.ContainsFunc(s.plan().ControlPlanes, func(p web.RestorePlane) bool { return p.State != "rebooting" })
+		!slices.ContainsFunc(s.plan().ControlPlanes, func(p api.RestorePlane) bool { return p.State != "rebooting" })
 }
 
-func (s *jobSite) jobs() []web.Job {
+func (s *jobSite) jobs() []api.Job {
 	s.t.Helper()
 	jobs, err := s.daemon.Jobs(s.t.Context(), "prod")
 	if err != nil {
@@ -115,7 +114,7 @@ func jobKinds() []jobKind {
 }
 
 func startInstallation(ctx context.Context, s *jobSite, digest string) (string, error) {
-	r := web.RunRequest{Cluster: "prod", Nodes: "node-04", Reinstall: "node-04", Digest: digest}
+	r := api.RunRequest{Cluster: "prod", Nodes: "node-04", Reinstall: "node-04", Digest: digest}
 	if digest == "" {
 		answer, err := s.daemon.Plan(ctx, r)
 		if r.Digest = answer.Digest; err != nil {
@@ -127,8 +126,8 @@ func startInstallation(ctx context.Context, s *jobSite, digest string) (string, 
 }
 
 func startReboot(ctx context.Context, s *jobSite, digest string) (string, error) {
-	r := web.UpgradeRequest{Cluster: "prod", Nodes: "node-04", Reboot: true, Digest: digest}
-	r.Continue = slices.ContainsFunc(s.jobs(), func(j web.Job) bool { return j.Upgrade })
+	r := api.UpgradeRequest{Cluster: "prod", Nodes: "node-04", Reboot: true, Digest: digest}
+	r.Continue = slices.ContainsFunc(s.jobs(), func(j api.Job) bool { return j.Upgrade })
 	if digest == "" {
 		answer, err := s.daemon.PlanUpgrade(ctx, r)
 		if r.Digest = answer.Digest; err != nil {
@@ -140,7 +139,7 @@ func startReboot(ctx context.Context, s *jobSite, digest string) (string, error)
 }
 
 func startRemoval(ctx context.Context, s *jobSite, digest string) (string, error) {
-	r := web.RemovalRequest{Cluster: "prod", Node: "node-04", Digest: digest}
+	r := api.RemovalRequest{Cluster: "prod", Node: "node-04", Digest: digest}
 	if digest == "" {
 		answer, err := s.daemon.PlanRemoval(ctx, r)
 		if r.Digest = answer.Digest; err != nil {
@@ -152,7 +151,7 @@ func startRemoval(ctx context.Context, s *jobSite, digest string) (string, error
 }
 
 func startWipe(ctx context.Context, s *jobSite, digest string) (string, error) {
-	r := web.WipeRequest{Cluster: "prod", Node: "node-04", Disks: []string{"/dev/vdd"}, Digest: digest}
+	r := api.WipeRequest{Cluster: "prod", Node: "node-04", Disks: []string{"/dev/vdd"}, Digest: digest}
 	if digest == "" {
 		plan, err := s.daemon.PlanWipe(ctx, r)
 		if err != nil {
@@ -165,7 +164,7 @@ func startWipe(ctx context.Context, s *jobSite, digest string) (string, error) {
 }
 
 func startRestore(ctx context.Context, s *jobSite, digest string) (string, error) {
-	r := web.RestoreRequest{Cluster: "prod", Identities: s.identities, AcceptDataLoss: true, Digest: digest}
+	r := api.RestoreRequest{Cluster: "prod", Identities: s.identities, AcceptDataLoss: true, Digest: digest}
 	if digest == "" {
 		plan, err := s.daemon.PlanRestore(ctx, r)
 		if r.Digest = plan.Digest; err != nil {
@@ -182,7 +181,7 @@ func TestEveryKindOfJobIsAdmittedListedAndStoppedInTheSameWay(t *testing.T) {
 		t.Run(kind.name, func(t *testing.T) {
 			t.Parallel()
 			s := newJobSite(t, kind.name != "restore")
-			if _, err := kind.start(t.Context(), s, "another"); !errors.Is(err, web.ErrPlanChanged) || len(s.jobs()) > 0 {
+			if _, err := kind.start(t.Context(), s, "another"); !errors.Is(err, api.ErrPlanChanged) || len(s.jobs()) > 0 {
 				t.Fatalf("with another digest: error %v, jobs %+v", err, s.jobs())
 			}
 			for i, stop := range []func(id string){
@@ -215,7 +214,7 @@ func (s *jobSite) stopByAPI(id string) {
 	if err := s.daemon.StopJob(s.t.Context(), id); err != nil {
 		s.t.Fatal(err)
 	}
-	if err := s.daemon.StopJob(s.t.Context(), id); !errors.Is(err, web.ErrNotFound) {
+	if err := s.daemon.StopJob(s.t.Context(), id); !errors.Is(err, api.ErrNotFound) {
 		s.t.Errorf("the stop of a job that has ended: %v", err)
 	}
 }
@@ -233,14 +232,14 @@ func (s *jobSite) refusesOtherJobs(kind, id string) {
 	s.t.Helper()
 	for _, other := range jobKinds() {
 		_, err := other.start(s.t.Context(), s, "any")
-		if busy, is := errors.AsType[*web.Error](err); !is || len(busy.Busy) != 1 || busy.Busy[0].Run != id || busy.Busy[0].Kind != kind {
+		if busy, is := errors.AsType[*api.Error](err); !is || len(busy.Busy) != 1 || busy.Busy[0].Run != id || busy.Busy[0].Kind != kind {
 			s.t.Errorf("a second job (%s): %v", other.name, err)
 		}
 	}
 	if kind == "reboot" {
 		r := s.provision("install", "--cluster", "prod", "--node", "node-04", "--reinstall", "node-04", "--no-drain", "--dry-run", "-o", "json")
-		var plan install.Plan
-		if err := json.Unmarshal([]byte(r.out), &plan); err != nil || r.status != exitRefused || plan.Nodes[0].Cause != install.CauseBusy {
+		var plan api.Plan
+		if err := json.Unmarshal([]byte(r.out), &plan); err != nil || r.status != exitRefused || plan.Nodes[0].Cause != api.CauseBusy {
 			s.t.Errorf("the plan of an installation: %+v, %v", r, err)
 		}
 		s.provision("reboot", "--cluster", "prod", "--yes").says(s.t, exitRefused, "(busy)", id, "provision stop --cluster prod")

@@ -12,7 +12,7 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // move renames a file or folder of a fleet's inventory, as `git mv` does.
@@ -28,14 +28,14 @@ func move(t *testing.T, f *fleet.Fleet, from, to string) {
 }
 
 // planned runs `provision plan -o json` and returns the nodes by name.
-func planned(t *testing.T, f *fleet.Fleet, cluster string, more ...string) map[string]install.PlanNode {
+func planned(t *testing.T, f *fleet.Fleet, cluster string, more ...string) map[string]api.PlanNode {
 	t.Helper()
 	r := provision(t, append([]string{"plan", "--config", f.ConfigFile(), "--cluster", cluster, "-o", "json"}, more...)...)
-	var plan install.Plan
+	var plan api.Plan
 	if err := json.Unmarshal([]byte(r.out), &plan); err != nil {
 		t.Fatalf("plan: %v\n%s%s", err, r.out, r.err)
 	}
-	nodes := map[string]install.PlanNode{}
+	nodes := map[string]api.PlanNode{}
 	for _, n := range plan.Nodes {
 		nodes[n.Node] = n
 	}
@@ -44,7 +44,7 @@ func planned(t *testing.T, f *fleet.Fleet, cluster string, more ...string) map[s
 
 // shows fails the test unless every node is planned with the action. The former names of the
 // machines must be those in was, where "" means that the name did not change.
-func shows(t *testing.T, nodes map[string]install.PlanNode, action install.Action, was map[string]string) {
+func shows(t *testing.T, nodes map[string]api.PlanNode, action api.Action, was map[string]string) {
 	t.Helper()
 	got := map[string]string{}
 	for name, n := range nodes {
@@ -66,7 +66,7 @@ func TestI11ARenamedClusterIsDoneAndNotTouched(t *testing.T) {
 		t.Fatalf("status %d\n%s%s", r.status, r.out, r.err)
 	}
 	move(t, f, "harbour", "harbour-north")
-	shows(t, planned(t, f, "harbour-north"), install.ActionDone, map[string]string{"node-01": "harbour/node-01", "node-02": "harbour/node-02"})
+	shows(t, planned(t, f, "harbour-north"), api.ActionDone, map[string]string{"node-01": "harbour/node-01", "node-02": "harbour/node-02"})
 	r, last := provisionCluster(t, f, "harbour-north")
 	if diff := cmp.Diff(map[string]string{"node-01": "Ready", "node-02": "Ready"}, states(last)); diff != "" || r.status != exitDone {
 		t.Errorf("status %d, last states (-want +got):\n%s", r.status, diff)
@@ -75,7 +75,7 @@ func TestI11ARenamedClusterIsDoneAndNotTouched(t *testing.T) {
 		t.Errorf("power-ons (-want +got):\n%s", diff)
 	}
 	// From now on the cluster has the new name, and nothing with the old name is left.
-	shows(t, planned(t, f, "harbour-north"), install.ActionDone, map[string]string{"node-01": "", "node-02": ""})
+	shows(t, planned(t, f, "harbour-north"), api.ActionDone, map[string]string{"node-01": "", "node-02": ""})
 	status := provision(t, "status", "--config", f.ConfigFile())
 	if strings.Contains(status.out, "harbour ") || strings.Count(status.out, "\nharbour-north ") != 2 {
 		t.Errorf("the status is\n%s", status.out)
@@ -115,7 +115,7 @@ func TestI11AnInstalledMachineThatIsSilentIsLeftAloneUnderEveryName(t *testing.T
 				t.Fatalf("status %d\n%s%s", r.status, r.out, r.err)
 			}
 			cluster, node, was := rename(t, f)
-			shows(t, planned(t, f, cluster), install.ActionHold, map[string]string{node: was})
+			shows(t, planned(t, f, cluster), api.ActionHold, map[string]string{node: was})
 			remedy := "provision config apply --cluster " + cluster + " --node " + node // it still runs at its old address, so it needs no wipe
 			for range 2 {
 				r, last := provisionCluster(t, f, cluster)
@@ -126,7 +126,7 @@ func TestI11AnInstalledMachineThatIsSilentIsLeftAloneUnderEveryName(t *testing.T
 			if diff := cmp.Diff([]int{1}, powerOns(f)); diff != "" {
 				t.Errorf("power-ons (-want +got):\n%s", diff)
 			}
-			if p := planned(t, f, cluster, "--reinstall", node, "--accept-data-loss")[node]; p.Action != install.ActionInstall {
+			if p := planned(t, f, cluster, "--reinstall", node, "--accept-data-loss")[node]; p.Action != api.ActionInstall {
 				t.Errorf("with --reinstall, the node is planned %s: %s", p.Action, p.Reason)
 			}
 		})
@@ -152,10 +152,10 @@ func TestI11SwappedFilesSwapTheNamesAlone(t *testing.T) {
 	}
 	swapFiles(t, f, "demo/node-01.yaml", "demo/node-02.yaml")
 	nodes := planned(t, f, "demo")
-	if n := nodes["node-01"]; n.Action != install.ActionDone || n.Was != "demo/node-02" {
+	if n := nodes["node-01"]; n.Action != api.ActionDone || n.Was != "demo/node-02" {
 		t.Errorf("node-01 is %s, was %q: %s", n.Action, n.Was, n.Reason)
 	}
-	if n := nodes["node-02"]; n.Action != install.ActionHold || n.Was != "demo/node-01" || n.Cause != install.CauseHeld {
+	if n := nodes["node-02"]; n.Action != api.ActionHold || n.Was != "demo/node-01" || n.Cause != api.CauseHeld {
 		t.Errorf("node-02 is %s, was %q: %s", n.Action, n.Was, n.Reason)
 	}
 }
@@ -179,7 +179,7 @@ func TestI11AHeldMachineThatMovesToAnotherClusterStaysHeld(t *testing.T) {
 	move(t, f, "demo/node-01.yaml", "depot/store-03.yaml")
 	put(t, f, "nodes/depot/_defaults.yaml", string(defaults))
 	n := planned(t, f, "depot")["store-03"]
-	if n.Action != install.ActionHold || n.Cause != install.CauseHeld || !strings.Contains(n.Reason, "memory is being replaced") {
+	if n.Action != api.ActionHold || n.Cause != api.CauseHeld || !strings.Contains(n.Reason, "memory is being replaced") {
 		t.Errorf("the held node is planned %s: %s", n.Action, n.Reason)
 	}
 	if r := on("--cluster", "depot", "--yes"); r.status != exitRefused {
@@ -192,7 +192,7 @@ func TestI11AHeldMachineThatMovesToAnotherClusterStaysHeld(t *testing.T) {
 	if r := on("release", "store-03", "--cluster", "depot"); r.status != exitDone {
 		t.Errorf("release: status %d\n%s", r.status, r.err)
 	}
-	if n := planned(t, f, "depot")["store-03"]; n.Action != install.ActionInstall {
+	if n := planned(t, f, "depot")["store-03"]; n.Action != api.ActionInstall {
 		t.Errorf("after the release, the node is planned %s: %s", n.Action, n.Reason)
 	}
 }

@@ -14,13 +14,13 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/status/health"
 )
 
-func (s upgradeSite) wantPlanned(cluster, node string, action install.Action, flags ...string) install.PlanNode {
+func (s upgradeSite) wantPlanned(cluster, node string, action api.Action, flags ...string) api.PlanNode {
 	s.t.Helper()
 	p := planned(s.t, s.Fleet, cluster, flags...)[node]
 	if p.Action != action {
@@ -47,8 +47,8 @@ func TestI14AMemberThatIsOffIsPoweredOnAndNotInstalledWithAnEmptyState(t *testin
 		if err := s.machine(name).PowerOff(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		s.wantPlanned("prod", name, install.ActionHold)
-		held := s.wantPlanned("prod", name, install.ActionHold, "--node", name)
+		s.wantPlanned("prod", name, api.ActionHold)
+		held := s.wantPlanned("prod", name, api.ActionHold, "--node", name)
 		if strings.Contains(held.Hint, "--reinstall") || strings.Contains(held.Hint, "--dead") {
 			t.Errorf("the hint of %s destroys it: %s", name, held.Hint)
 		}
@@ -72,14 +72,14 @@ func TestANewServerWithTheNameAndAddressOfARemovedOneIsInstalled(t *testing.T) {
 	s.allowInstalls()
 	s.kill("node-02")
 	s.remove("node-02", "--dead", "--yes").says(t, exitDone)
-	s.verdictIs(health.Healthy)
+	s.verdictIs(verdict.Healthy)
 	s.replaceServerOf("node-02")
 	edit(t, s.Fleet, "nodes/prod/node-02.yaml", "bmc:", "uuid: "+s.machine("node-02").Hardware.UUID+"\nbmc:")
 
-	s.wantPlanned("prod", "node-02", install.ActionInstall, "--state", filepath.Join(t.TempDir(), "empty"))
-	s.wantPlanned("prod", "node-02", install.ActionInstall)
+	s.wantPlanned("prod", "node-02", api.ActionInstall, "--state", filepath.Join(t.TempDir(), "empty"))
+	s.wantPlanned("prod", "node-02", api.ActionInstall)
 	s.onNode("install", "node-02", "--yes").says(t, exitDone)
-	s.verdictIs(health.Healthy)
+	s.verdictIs(verdict.Healthy)
 }
 
 func TestTheRemovalOfAServerAlsoEndsWhatItsFirstMainboardHasLeft(t *testing.T) {
@@ -97,7 +97,7 @@ func TestTheRemovalOfAServerAlsoEndsWhatItsFirstMainboardHasLeft(t *testing.T) {
 	}
 	s.provision(discover...).says(t, exitDone)
 	s.provision("release", "node-02").says(t, exitDone)
-	s.wantPlanned("prod", "node-02", install.ActionHold)
+	s.wantPlanned("prod", "node-02", api.ActionHold)
 	s.provision("bmc", "power", "on", "--node", "node-02", "--yes").says(t, exitDone)
 	s.provision("cluster", "health", "--timeout", "1m").says(t, exitDone)
 
@@ -109,7 +109,7 @@ func TestTheRemovalOfAServerAlsoEndsWhatItsFirstMainboardHasLeft(t *testing.T) {
 	for i, value := range slices.Concat([]string{m.Hardware.BoardSerial, m.Hardware.UUID}, m.Hardware.MACs) {
 		edit(t, s.Fleet, "nodes/prod/node-02.yaml", gone[i], value)
 	}
-	s.wantPlanned("prod", "node-02", install.ActionInstall)
+	s.wantPlanned("prod", "node-02", api.ActionInstall)
 }
 
 // moveToStage moves the file of a worker, and gives it the config of the worker node-05.
@@ -164,7 +164,7 @@ func TestAWorkerWhoseFileHasMovedLeavesItsOldClusterAndJoinsTheNewOne(t *testing
 				}
 			}
 			s.provision("cluster", "health").says(t, exitFailed, "healthy, but out of sync")
-			s.wantPlanned("stage", "node-03", install.ActionHold, "--node", "node-03")
+			s.wantPlanned("stage", "node-03", api.ActionHold, "--node", "node-03")
 			plan := s.inStage("plan")
 			if plan.says(t, exitRefused, "`"+removal+"`"); strings.Contains(plan.out, "cluster rotate") {
 				t.Errorf("the plan suspects a rotation:\n%s", plan.out)
@@ -175,7 +175,7 @@ func TestAWorkerWhoseFileHasMovedLeavesItsOldClusterAndJoinsTheNewOne(t *testing
 			s.runRemoval(removal).says(t, exitDone, "cordon and drain node-03")
 			s.provision("cluster", "health").says(t, exitDone)
 			s.inStage("cluster", "health").says(t, exitFailed, "node-03", "out of sync")
-			s.wantPlanned("stage", "node-03", install.ActionInstall)
+			s.wantPlanned("stage", "node-03", api.ActionInstall)
 			s.inStage("install", "--node", "node-03", "--yes").says(t, exitDone)
 
 			s.inStage("cluster", "health", "--timeout", "1m").says(t, exitDone, "0 of 3")
@@ -192,7 +192,7 @@ func TestI11AMemberThatIsOffStaysInItsClusterWhenItsFileMoves(t *testing.T) {
 	s.kill("node-03")
 	s.moveToStage("node-03")
 
-	held := s.wantPlanned("stage", "node-03", install.ActionHold)
+	held := s.wantPlanned("stage", "node-03", api.ActionHold)
 	found := s.unmanagedOf("plan")
 	if len(found) != 1 || !strings.Contains(withoutConfig(held.Hint), found[0].Command) {
 		t.Fatalf("the old cluster shows %+v, and the new one %q", found, held.Hint)
@@ -202,7 +202,7 @@ func TestI11AMemberThatIsOffStaysInItsClusterWhenItsFileMoves(t *testing.T) {
 		t.Error("it is still in its old cluster")
 	}
 
-	s.wantPlanned("stage", "node-03", install.ActionHold) // its disk was not wiped
+	s.wantPlanned("stage", "node-03", api.ActionHold) // its disk was not wiped
 	s.inStage("install", "--node", "node-03", "--reinstall", "node-03", "--yes").says(t, exitDone)
 	s.inStage("cluster", "health", "--timeout", "1m").says(t, exitDone, "0 of 3")
 }
@@ -292,7 +292,7 @@ func TestI14AMemberThatIsOffIsHeldInTheClusterThatItsFileHasMovedToWithAnEmptySt
 		t.Fatal(err)
 	}
 
-	held := s.wantPlanned("stage", "node-03", install.ActionHold)
+	held := s.wantPlanned("stage", "node-03", api.ActionHold)
 	if !strings.Contains(held.Hint, "remove node-03 --cluster prod") {
 		t.Errorf("the hint does not name its removal: %s", held.Hint)
 	}

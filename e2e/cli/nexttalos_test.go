@@ -11,10 +11,12 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/status/health"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 const (
@@ -48,7 +50,7 @@ func (s upgradeSite) moveAhead(version string) {
 		var report health.Report
 		err := json.Unmarshal([]byte(s.provision("cluster", "health", "-o", "json").out), &report)
 
-		return err == nil && report.Status == health.Healthy
+		return err == nil && report.Status == verdict.Healthy
 	})
 }
 
@@ -64,7 +66,7 @@ func (s upgradeSite) wantFutureKept(job string) {
 	}
 }
 
-func (s upgradeSite) plannedCodes(args ...string) (codes []rollout.Code) {
+func (s upgradeSite) plannedCodes(args ...string) (codes []finding.Code) {
 	s.t.Helper()
 
 	var plan rollout.Plan
@@ -86,16 +88,16 @@ func TestADaemonLeavesTheFirstUpgradeToAnUntestedTalosToAnOperator(t *testing.T)
 
 	edit(t, s.Fleet, "nodes/_defaults.yaml", "talosVersion:", "kubernetesVersion: v1.39.0\ntalosVersion:")
 	s.pushTalos(knownTalos, untestedTalos)
-	s.d.untilCondition("out of sync", func(c web.Condition) bool { return c.Status == web.ConditionOutOfSync })
+	s.d.untilCondition("out of sync", func(c api.Condition) bool { return c.Status == api.ConditionOutOfSync })
 	s.command("--node", "node-03", "--yes").says(t, exitDone)
-	s.d.untilCondition("still out of sync", func(c web.Condition) bool { return c.Status == web.ConditionOutOfSync })
+	s.d.untilCondition("still out of sync", func(c api.Condition) bool { return c.Status == api.ConditionOutOfSync })
 	s.d.stays("the other nodes", func() bool { return s.machine("node-02").Installers()+s.machine("node-01").Installers() == 0 })
 
 	pasteNext(t, s.Fleet, s.provision("status"))
 	s.allRun(untestedTalos)
 
-	s.d.untilCondition("the Kubernetes upgrade", func(c web.Condition) bool {
-		return c.Status == web.ConditionOutOfSync && c.Blockers[0].Reason == "kubernetes"
+	s.d.untilCondition("the Kubernetes upgrade", func(c api.Condition) bool {
+		return c.Status == api.ConditionOutOfSync && c.Blockers[0].Reason == "kubernetes"
 	})
 	pasteNext(t, s.Fleet, s.provision("status"))
 	s.untilReady()
@@ -111,7 +113,7 @@ func TestANodeOfTheNextTalosKeepsWhatIsUnknownThroughEveryJob(t *testing.T) {
 	s.nameNoInstaller()
 	s.moveAhead(untestedTalos)
 
-	if codes := s.plannedCodes(); !slices.Contains(codes, rollout.CodeTalosTooNew) || slices.Contains(codes, rollout.CodeDowngrade) {
+	if codes := s.plannedCodes(); !slices.Contains(codes, finding.CodeTalosTooNew) || slices.Contains(codes, finding.CodeDowngrade) {
 		t.Errorf("with the old version in the inventory, the plan has %v", codes)
 	}
 
@@ -135,18 +137,18 @@ func TestANodeOfTheNextTalosKeepsWhatIsUnknownThroughEveryJob(t *testing.T) {
 		s.wantFutureKept(strings.Join(job, " "))
 	}
 
-	if codes := s.plannedCodes("--to", knownTalos, "--downgrade"); !slices.Contains(codes, rollout.CodeConfigRefused) {
+	if codes := s.plannedCodes("--to", knownTalos, "--downgrade"); !slices.Contains(codes, finding.CodeConfigRefused) {
 		t.Errorf("the older Talos could not read the config, but the plan has only %v", codes)
 	}
 
 	edit(t, s.Fleet, "nodes/_defaults.yaml", "talosVersion:", "kubernetesVersion: v1.38.0\ntalosVersion:")
-	if r := s.provision("plan"); !strings.Contains(r.out, string(rollout.CodeKubernetesDowngrade)) || strings.Contains(r.out, "-> v1.38.0") {
+	if r := s.provision("plan"); !strings.Contains(r.out, string(finding.CodeKubernetesDowngrade)) || strings.Contains(r.out, "-> v1.38.0") {
 		t.Errorf("after a revert of Kubernetes, the plan is:\n%s", r.out)
 	}
 
 	s.provision("upgrade", "--kubernetes", "v1.40.0", "--dry-run").says(t, exitRefused)
 
-	if codes := s.plannedCodes("--to", "v1.17.0"); !slices.Contains(codes, rollout.CodeTalosTooNew) {
+	if codes := s.plannedCodes("--to", "v1.17.0"); !slices.Contains(codes, finding.CodeTalosTooNew) {
 		t.Errorf("two minor versions ahead, the plan has %v", codes)
 	}
 }
@@ -163,7 +165,7 @@ func TestANodeThatIsFarAheadStaysManageable(t *testing.T) {
 		}
 	}
 
-	if codes := s.plannedCodes("--downgrade"); slices.ContainsFunc(codes, func(c rollout.Code) bool { return c != rollout.CodeTalosTooNew }) {
+	if codes := s.plannedCodes("--downgrade"); slices.ContainsFunc(codes, func(c finding.Code) bool { return c != finding.CodeTalosTooNew }) {
 		t.Errorf("the plan of a downgrade has %v", codes)
 	}
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 func (s upgradeSite) countWipes(node string) (wipes int) {
@@ -20,10 +20,10 @@ func (s upgradeSite) countWipes(node string) (wipes int) {
 	return wipes
 }
 
-func (s upgradeSite) findBlocker(code string) web.Blocker {
+func (s upgradeSite) findBlocker(code string) api.Blocker {
 	s.t.Helper()
 	c := shownCondition(s.t, s.Fleet)
-	i := slices.IndexFunc(c.Blockers, func(b web.Blocker) bool { return b.Code == code })
+	i := slices.IndexFunc(c.Blockers, func(b api.Blocker) bool { return b.Code == code })
 	if i < 0 {
 		s.t.Fatalf("the condition lacks %s: %+v", code, c)
 	}
@@ -82,7 +82,7 @@ func TestI29ARetriedReinstallationSparesItsFinishedNode(t *testing.T) {
 func TestI29AnOrderAfterAJobWasGivenUpIsCarriedOutInFull(t *testing.T) {
 	t.Parallel()
 	s := failSecondReinstall(t)
-	s.runQuoted(s.findBlocker(web.BlockerInstallStopped).Hint, "--abandon").says(t, exitDone)
+	s.runQuoted(s.findBlocker(api.BlockerInstallStopped).Hint, "--abandon").says(t, exitDone)
 	s.provision("resume", "--yes").says(t, exitDone)
 	s.wantWipes(1, 0)
 	s.provision(strings.Fields(reinstallWorkers)...).says(t, exitDone)
@@ -108,8 +108,8 @@ func TestI29ALaterJobLeavesARemovalOpenAndResumeLeavesItAlone(t *testing.T) {
 	s.provision("reboot", "--node", "node-03", "--yes").says(t, exitDone)
 	s.provision("resume", "--yes").says(t, exitDone)
 	s.wantWipes(0, 0)
-	s.runQuoted("`"+s.findBlocker(web.BlockerRemoval).Command+"`", "remove", "--yes").says(t, exitDone)
-	if c := shownCondition(t, s.Fleet); s.machine("node-02").Powered() || c.Has(web.BlockerRemoval) {
+	s.runQuoted("`"+s.findBlocker(api.BlockerRemoval).Command+"`", "remove", "--yes").says(t, exitDone)
+	if c := shownCondition(t, s.Fleet); s.machine("node-02").Powered() || c.Has(api.BlockerRemoval) {
 		t.Errorf("node-02 is not removed: %+v", c)
 	}
 }
@@ -148,7 +148,7 @@ func TestI11AReinstallationThatIsFinishedUnderANewNameIsClosed(t *testing.T) {
 	edit(t, s.Fleet, "configs/prod/heron-03.yaml", "hostname: node-03", "hostname: heron-03")
 	s.provision("resume", "--yes").says(t, exitDone)
 	s.wantWipes(1, 1)
-	if c := shownCondition(t, s.Fleet); c.Has(web.BlockerInstallStopped) {
+	if c := shownCondition(t, s.Fleet); c.Has(api.BlockerInstallStopped) {
 		t.Errorf("the condition is %+v", c)
 	}
 }
@@ -160,7 +160,7 @@ func TestI29GivingUpAKilledReinstallationRunsTheHookThatItOwes(t *testing.T) {
 	ran := filepath.Join(t.TempDir(), "ran")
 	writeFile(t, h.after, "echo $PROVISION_NODE >>"+ran)
 	s.killInHook(h, "install --node node-02 --reinstall node-02 --no-drain")
-	abandoned := s.runQuoted(s.findBlocker(web.BlockerInstallStopped).Hint, "--abandon")
+	abandoned := s.runQuoted(s.findBlocker(api.BlockerInstallStopped).Hint, "--abandon")
 	abandoned.says(t, exitDone)
 	if got := textOf(t, ran); got != "node-02\n" {
 		t.Errorf("the step after has run for %q", got)
@@ -192,7 +192,7 @@ func TestI19AStoppedJobThatItsOwnCommandFinishesNamesTheEndOfTheSuspension(t *te
 	s.provision("stop")
 	finished := s.provision(strings.Fields(reinstallWorkers)...)
 	finished.says(t, exitDone)
-	s.findBlocker(web.BlockerSuspended)
+	s.findBlocker(api.BlockerSuspended)
 	s.runQuoted(finished.err, "resume").says(t, exitDone)
 	if c := shownCondition(t, s.Fleet); len(c.Blockers) > 0 {
 		t.Errorf("the condition is %+v", c)

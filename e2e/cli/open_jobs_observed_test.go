@@ -9,9 +9,8 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func undergo(t *testing.T, m *fleet.Machine, event string) {
@@ -27,7 +26,7 @@ func wantOpenInstall(t *testing.T, f *fleet.Fleet, nodes ...string) {
 
 	var got []string
 	for _, b := range shownCondition(t, f).Blockers {
-		if b.Code == web.BlockerInstallStopped {
+		if b.Code == api.BlockerInstallStopped {
 			got = append(got, b.Nodes...)
 		}
 	}
@@ -120,7 +119,7 @@ func TestI15ARetriedReinstallationNeverWipesTheMachineThatHasTakenTheName(t *tes
 	s.wantWipes(1, 0)
 
 	s.runQuoted(printed, "--abandon", "--yes").says(t, exitDone)
-	wantPlan(t, planned(t, s.Fleet, "prod", reinstall[1:]...), install.ActionInstall, "")
+	wantPlan(t, planned(t, s.Fleet, "prod", reinstall[1:]...), api.ActionInstall, "")
 }
 
 func TestI29ANodeThatWasReadyTooLateIsNotWipedAgain(t *testing.T) {
@@ -186,7 +185,7 @@ func TestI29AReinstallationEndsWhenAnotherJobInstallsItsMachine(t *testing.T) {
 	d.until("the installation", func() bool {
 		jobs, err := d.Jobs(t.Context(), "demo")
 
-		return err == nil && m.Disk.State().Configured() && !slices.ContainsFunc(jobs, func(j web.Job) bool { return j.Active })
+		return err == nil && m.Disk.State().Configured() && !slices.ContainsFunc(jobs, func(j api.Job) bool { return j.Active })
 	})
 
 	wantOpenInstall(t, g.Fleet)
@@ -215,15 +214,15 @@ func TestI29AnUpgradeThatNeverBeganEndsWhenItsNodesRunItsVersion(t *testing.T) {
 	upgrade := "upgrade --to " + after + " " + strings.Join(withoutKubernetes, " ") + " --yes --node "
 	j := &interruptedJob{upgradeSite: s, row: interruptedKind{command: upgrade + "node-02,node-03"}, failpoint: filepath.Join(t.TempDir(), "failpoint")}
 
-	for write := 1; write < 5 && !shownCondition(t, s.Fleet).Has(web.BlockerRolloutStopped); write++ {
+	for write := 1; write < 5 && !shownCondition(t, s.Fleet).Has(api.BlockerRolloutStopped); write++ {
 		j.run(jobEndings[0], write)
 	}
 
 	s.provision(strings.Fields(upgrade+"node-02")...).says(t, exitDone)
-	s.findBlocker(web.BlockerRolloutStopped)
+	s.findBlocker(api.BlockerRolloutStopped)
 
 	s.provision(strings.Fields(upgrade+"node-03")...).says(t, exitDone)
-	if c := shownCondition(t, s.Fleet); c.Has(web.BlockerRolloutStopped) {
+	if c := shownCondition(t, s.Fleet); c.Has(api.BlockerRolloutStopped) {
 		t.Errorf("the condition is %+v", c)
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // jobEnding is a way to interrupt a job.
@@ -204,7 +204,7 @@ func (j *interruptedJob) run(ending jobEnding, write int) int {
 	}
 	writes := len(textOf(j.t, j.failpoint+".writes"))
 	j.settleDaemon(ending, writes >= write)
-	j.confirmed = len(j.readHistory()) > 0 || slices.ContainsFunc(j.findJobBlockers(), func(b web.Blocker) bool { return b.Run != "" })
+	j.confirmed = len(j.readHistory()) > 0 || slices.ContainsFunc(j.findJobBlockers(), func(b api.Blocker) bool { return b.Run != "" })
 	return writes
 }
 
@@ -232,8 +232,8 @@ func (j *interruptedJob) awaitDaemon() {
 	j.daemon.until("the end of its jobs", slowly(func() bool {
 		jobs, err := j.daemon.Jobs(j.t.Context(), "prod")
 		rollouts, errRollouts := j.daemon.Upgrades(j.t.Context())
-		isWaiting := slices.ContainsFunc(rollouts, func(u web.UpgradeInfo) bool { return u.Waits != "" || u.Active })
-		isActive := slices.ContainsFunc(jobs, func(job web.Job) bool { return job.Active })
+		isWaiting := slices.ContainsFunc(rollouts, func(u api.UpgradeInfo) bool { return u.Waits != "" || u.Active })
+		isActive := slices.ContainsFunc(jobs, func(job api.Job) bool { return job.Active })
 		return err == nil && errRollouts == nil && !isWaiting && !isActive
 	}))
 }
@@ -277,10 +277,10 @@ func (j *interruptedJob) wantNothingRunning() {
 }
 
 // findJobBlockers leaves out those about health and drift, which an interruption causes for a while.
-func (j *interruptedJob) findJobBlockers() []web.Blocker {
+func (j *interruptedJob) findJobBlockers() []api.Blocker {
 	j.t.Helper()
-	codes := []string{web.BlockerRestore, web.BlockerRemoval, web.BlockerRolloutFailed, web.BlockerRolloutStopped, web.BlockerInstallStopped, web.BlockerSuspended, web.BlockerRotation}
-	return slices.DeleteFunc(shownCondition(j.t, j.Fleet).Blockers, func(b web.Blocker) bool { return !slices.Contains(codes, b.Code) })
+	codes := []string{api.BlockerRestore, api.BlockerRemoval, api.BlockerRolloutFailed, api.BlockerRolloutStopped, api.BlockerInstallStopped, api.BlockerSuspended, api.BlockerRotation}
+	return slices.DeleteFunc(shownCondition(j.t, j.Fleet).Blockers, func(b api.Blocker) bool { return !slices.Contains(codes, b.Code) })
 }
 
 func (j *interruptedJob) runAdvised(command string) result {
@@ -321,7 +321,7 @@ func (j *interruptedJob) rebootControlPlane() {
 func (j *interruptedJob) findWayToGiveUp() []string {
 	j.t.Helper()
 	blockers := j.findJobBlockers()
-	offersRevert := slices.ContainsFunc(blockers, func(b web.Blocker) bool { return strings.Contains(b.Hint, " --revert`") })
+	offersRevert := slices.ContainsFunc(blockers, func(b api.Blocker) bool { return strings.Contains(b.Hint, " --revert`") })
 	switch {
 	case offersRevert:
 		return []string{"cluster", "rotate", "--revert", "--yes"}

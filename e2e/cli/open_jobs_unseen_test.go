@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/status/health"
 )
 
 const reinstallWorker = "install --node node-02 --reinstall node-02 --no-drain --yes"
@@ -21,7 +21,7 @@ func recoverDuringReinstall(t *testing.T) upgradeSite {
 	endPOST := s.machine("node-02").PausePOST()
 
 	run := startCommand(t, append(strings.Fields(reinstallWorker+" --wipe-volumes EPHEMERAL --cluster prod -o json --config"), s.ConfigFile())...)
-	run.await("the power-on", func(e store.Event) bool { return install.State(e.State) == install.PowerCycled })
+	run.await("the power-on", func(e store.Event) bool { return lifecycle.State(e.State) == lifecycle.PowerCycled })
 	_ = run.cmd.Process.Kill() // end reports a process that goes on
 	run.end()
 
@@ -30,7 +30,7 @@ func recoverDuringReinstall(t *testing.T) upgradeSite {
 	s.provision("bmc", "boot", "clear", "--node", "node-02", "--yes").says(t, exitDone)
 	s.undergo("node-02", fleet.PowerReturn)
 	s.eventually("the old installation", func() bool { return s.running()["node-02"] != "" })
-	s.verdictIs(health.Healthy)
+	s.verdictIs(verdict.Healthy)
 
 	return s
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/e2e/internal/standins"
 	"github.com/talos-provision/provision/e2e/support/kubeapps"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 // quorumOnLocalVolumes has a member on each of three workers.
@@ -222,7 +223,7 @@ func TestI27ADrainWaitsForWhatEndsByItself(t *testing.T) {
 	site.test("but not for the attachment of a deleted volume", func(t *testing.T, s operatorSite) {
 		s.StartAttacher(t, standins.AttacherOptions{Node: "node-02", HasLeftover: true})
 
-		s.planReboot("node-02").wantNamed(rollout.CodeDowntime, standins.LeftoverAttachment)
+		s.planReboot("node-02").wantNamed(finding.CodeDowntime, standins.LeftoverAttachment)
 		s.rebootHastily("node-02").says(t, exitDone)
 		s.wantRebooted("node-02")
 	})

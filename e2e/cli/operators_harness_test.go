@@ -16,6 +16,7 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/internal/standins"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 const (
@@ -139,7 +140,7 @@ func (s operatorSite) planReboot(nodes string) rebootPlan {
 }
 
 // describe returns the findings with a code as one text.
-func (p rebootPlan) describe(code rollout.Code) string {
+func (p rebootPlan) describe(code finding.Code) string {
 	var text strings.Builder
 	for _, f := range p.All() {
 		if f.Code == code {
@@ -150,7 +151,7 @@ func (p rebootPlan) describe(code rollout.Code) string {
 	return text.String()
 }
 
-func (p rebootPlan) wantNamed(code rollout.Code, names ...string) {
+func (p rebootPlan) wantNamed(code finding.Code, names ...string) {
 	p.t.Helper()
 	for _, name := range names {
 		if !strings.Contains(p.describe(code), name) {
@@ -159,7 +160,7 @@ func (p rebootPlan) wantNamed(code rollout.Code, names ...string) {
 	}
 }
 
-func (p rebootPlan) wantUnnamed(code rollout.Code, names ...string) {
+func (p rebootPlan) wantUnnamed(code finding.Code, names ...string) {
 	p.t.Helper()
 	for _, name := range names {
 		if strings.Contains(p.describe(code), name) {
@@ -168,7 +169,7 @@ func (p rebootPlan) wantUnnamed(code rollout.Code, names ...string) {
 	}
 }
 
-func (p rebootPlan) wantNone(code rollout.Code) {
+func (p rebootPlan) wantNone(code finding.Code) {
 	p.t.Helper()
 	if found := p.describe(code); found != "" {
 		p.t.Errorf("the plan has %s", found)

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/internal/standins"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 // ordinaryCluster collects what the operators of one cluster have.
@@ -69,8 +69,8 @@ func TestI27OrdinaryStatesOfOperatorsStopNoRollout(t *testing.T) {
 
 		plan := s.planReboot("node-[02-04]")
 		plan.wantHeld()
-		plan.wantNone(rollout.CodeStorageDegraded)
-		plan.wantNone(rollout.CodeBudget)
+		plan.wantNone(finding.CodeStorageDegraded)
+		plan.wantNone(finding.CodeBudget)
 
 		s.reboot("node-[02-04]").says(t, exitDone)
 		s.wantRebooted(threeWorkers()...)

@@ -8,8 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/talos-provision/provision/e2e/internal/standins"
-	"github.com/talos-provision/provision/provisioner/job/install"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
@@ -24,8 +24,8 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 
 		plan := s.planReboot(workers)
 		plan.wantHeld("node-03")
-		plan.wantNamed(rollout.CodeBudget, "single", "enablePDB")
-		plan.wantUnnamed(rollout.CodeBudget, "triple")
+		plan.wantNamed(finding.CodeBudget, "single", "enablePDB")
+		plan.wantUnnamed(finding.CodeBudget, "triple")
 
 		single.DisablePDB(t)
 		s.reboot("node-03").says(t, exitDone)
@@ -40,7 +40,7 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 		}
 		s.AwaitRound(t)
 
-		s.planReboot("node-02").wantNamed(rollout.CodeStorageDegraded, "short/short")
+		s.planReboot("node-02").wantNamed(finding.CodeStorageDegraded, "short/short")
 		health := s.provision("cluster", "health", "--timeout", "3s").out
 		if !strings.Contains(health, "kubectl uncordon node-04") || !strings.Contains(health, "short/short") {
 			t.Errorf("the health names neither the cordon nor the database:\n%s", health)
@@ -56,15 +56,15 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 
 		plan := s.planReboot(workers)
 		plan.wantHeld("node-03", "node-04")
-		plan.wantNamed(rollout.CodeBudget, "pvc-stopped", "pvc-running", "node-drain-policy")
-		plan.wantUnnamed(rollout.CodeBudget, "pvc-three", longhorn.NameManager("node-02"))
+		plan.wantNamed(finding.CodeBudget, "pvc-stopped", "pvc-running", "node-drain-policy")
+		plan.wantUnnamed(finding.CodeBudget, "pvc-three", longhorn.NameManager("node-02"))
 
 		longhorn.SetPolicy(t, standins.AllowIfReplicaStopped)
-		s.planReboot("node-[02-03]").wantNone(rollout.CodeBudget)
+		s.planReboot("node-[02-03]").wantNone(finding.CodeBudget)
 		s.planReboot(workers).wantHeld("node-04")
 
 		longhorn.SetPolicy(t, standins.AlwaysAllow)
-		s.planReboot(workers).wantNone(rollout.CodeBudget)
+		s.planReboot(workers).wantNone(finding.CodeBudget)
 	})
 
 	site.test("a replica stops only with a pod that cannot leave", func(t *testing.T, s operatorSite) {
@@ -72,8 +72,8 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 			standins.Volume{Name: "pvc-pinned", Nodes: []string{"node-03"}, PodNode: "node-03"},
 			standins.Volume{Name: "pvc-roaming", Nodes: []string{"node-04"}})
 		s.awaitBudgets()
-		s.planReboot("node-03").wantNamed(rollout.CodeBudget, string(standins.AllowIfReplicaStopped))
-		s.planReboot("node-04").wantUnnamed(rollout.CodeBudget, string(standins.AllowIfReplicaStopped))
+		s.planReboot("node-03").wantNamed(finding.CodeBudget, string(standins.AllowIfReplicaStopped))
+		s.planReboot("node-04").wantUnnamed(finding.CodeBudget, string(standins.AllowIfReplicaStopped))
 
 		longhorn.SetPolicy(t, standins.AllowIfReplicaStopped)
 		s.planReboot(workers).wantHeld("node-04")
@@ -85,9 +85,9 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 		s.StartRook(t, standins.RookOptions{Nodes: threeWorkers(), Forgotten: []string{"node-03", "removed"}})
 
 		refused := s.provision("reboot", "--node", workers, "--dry-run")
-		refused.says(t, exitRefused, string(rollout.CodeStorageDegraded))
+		refused.says(t, exitRefused, string(finding.CodeStorageDegraded))
 		s.runPrintedKubectl(refused, "delete")
-		s.planReboot(workers).wantNone(rollout.CodeStorageDegraded)
+		s.planReboot(workers).wantNone(finding.CodeStorageDegraded)
 	})
 
 	site.test("a wipe takes the only copy of a volume", func(t *testing.T, s operatorSite) {
@@ -115,9 +115,9 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 
 		const two = "node-[02-03]"
 		all := strings.Fields("--node " + workers + " --reinstall " + workers)
-		wantPlan(t, planned(t, s.Fleet, "prod", "--node", two, "--reinstall", two), install.ActionInstall, "")
-		wantPlan(t, planned(t, s.Fleet, "prod", all...), install.ActionHold, install.CauseVolumes)
-		wantPlan(t, planned(t, s.Fleet, "prod", append(all, "--wipe-volumes", "longhorn-clients/pvc-detached")...), install.ActionInstall, "")
+		wantPlan(t, planned(t, s.Fleet, "prod", "--node", two, "--reinstall", two), api.ActionInstall, "")
+		wantPlan(t, planned(t, s.Fleet, "prod", all...), api.ActionHold, api.CauseVolumes)
+		wantPlan(t, planned(t, s.Fleet, "prod", append(all, "--wipe-volumes", "longhorn-clients/pvc-detached")...), api.ActionInstall, "")
 	})
 
 	site.test("a budget needs every pod of a Deployment", func(t *testing.T, s operatorSite) {
@@ -128,7 +128,7 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 
 		plan := s.planReboot(workers)
 		plan.wantHeld("node-03")
-		plan.wantNamed(rollout.CodeBudget, "Deployment strict/member")
+		plan.wantNamed(finding.CodeBudget, "Deployment strict/member")
 
 		scale := s.Kubernetes("prod").Client.CoreV1().RESTClient().Patch(types.MergePatchType)
 		scale.AbsPath("/apis/apps/v1/namespaces/strict/deployments/member").Body([]byte(`{"spec": {"replicas": 2}}`))
@@ -148,7 +148,7 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 
 		plan := s.planReboot(workers)
 		plan.wantHeld("node-04")
-		plan.wantNamed(rollout.CodeBudget, "twice/member", "twice/second")
+		plan.wantNamed(finding.CodeBudget, "twice/member", "twice/second")
 	})
 
 	site.test("VMs migrate, are shut down or hold their node", func(t *testing.T, s operatorSite) {
@@ -163,9 +163,9 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 
 		plan := s.planReboot(workers)
 		plan.wantHeld("node-04")
-		plan.wantNamed(rollout.CodeBudget, "rooted", "evictionStrategy")
-		plan.wantNamed(rollout.CodeDowntime, "plain", "unable")
-		plan.wantUnnamed(rollout.CodeDowntime, "mobile", "willing", "halted", "hp-volume")
+		plan.wantNamed(finding.CodeBudget, "rooted", "evictionStrategy")
+		plan.wantNamed(finding.CodeDowntime, "plain", "unable")
+		plan.wantUnnamed(finding.CodeDowntime, "mobile", "willing", "halted", "hp-volume")
 	})
 
 	site.test("Rook's daemons do not crowd out an application", func(t *testing.T, s operatorSite) {
@@ -176,22 +176,22 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 
 		plan := s.planReboot(workers)
 		plan.wantHeld()
-		plan.wantNone(rollout.CodeBudget)
-		plan.wantNamed(rollout.CodeDowntime, "wiki/wiki")
-		plan.wantUnnamed(rollout.CodeDowntime, "rook-ceph-osd", "rook-ceph-mon", "rook-ceph-crashcollector", "rook-ceph-exporter")
+		plan.wantNone(finding.CodeBudget)
+		plan.wantNamed(finding.CodeDowntime, "wiki/wiki")
+		plan.wantUnnamed(finding.CodeDowntime, "rook-ceph-osd", "rook-ceph-mon", "rook-ceph-crashcollector", "rook-ceph-exporter")
 	})
 
 	site.test("a custom check replaces ours", func(t *testing.T, s operatorSite) {
 		rook := s.StartRook(t, standins.RookOptions{Nodes: threeWorkers()})
 		rook.Lose("node-04")
 		rook.AwaitCheck(t)
-		s.planReboot(workers).wantNamed(rollout.CodeStorageDegraded, "Rook")
+		s.planReboot(workers).wantNamed(finding.CodeStorageDegraded, "Rook")
 
 		const object = `{apiVersion: ceph.rook.io/v1, kind: CephCluster, namespace: rook-ceph, expression: 'status.phase == "Ready"'}`
 		s.configure("  poll: 100ms\n", "  poll: 100ms\n  checks: [{name: lenient, object: "+object+"}]\n")
 		plan := s.planReboot(workers)
-		plan.wantNone(rollout.CodeStorageDegraded)
-		plan.wantNamed(rollout.CodeCheckPassed, "lenient")
+		plan.wantNone(finding.CodeStorageDegraded)
+		plan.wantNamed(finding.CodeCheckPassed, "lenient")
 		if plan.status != exitDone {
 			t.Errorf("the plan has the status %d", plan.status)
 		}
@@ -200,7 +200,7 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 	site.test("nothing checks an unknown CSI driver", func(t *testing.T, s operatorSite) {
 		s.StartAttacher(t, standins.AttacherOptions{Clients: 1, Node: "node-02"})
 
-		s.planReboot(workers).wantNamed(rollout.CodeNotVerified, standins.AttacherDriver)
+		s.planReboot(workers).wantNamed(finding.CodeNotVerified, standins.AttacherDriver)
 	})
 
 	site.test("replicas share a node, and the others are full", func(t *testing.T, s operatorSite) {
@@ -210,8 +210,8 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 		s.AwaitReady(t, "full", 5)
 
 		plan := s.planReboot("node-02")
-		plan.wantNamed(rollout.CodeDowntime, "full/crowded")
-		plan.wantUnnamed(rollout.CodeDowntime, "full/spread")
+		plan.wantNamed(finding.CodeDowntime, "full/crowded")
+		plan.wantUnnamed(finding.CodeDowntime, "full/spread")
 	})
 }
 

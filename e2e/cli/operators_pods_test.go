@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/e2e/internal/standins"
 	"github.com/talos-provision/provision/e2e/support/kubeapps"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 const unknownOperator = `{{crd "queues.example.test" "v1" "Broker" "Namespaced"}}
@@ -80,7 +81,7 @@ func TestI27ARolloutStopsAtAReplacedPodThatDoesNotStartWhateverItsRestartPolicy(
 		kubevirt := s.StartKubeVirt(t, 0, vms...)
 		s.breakAtReboot(standins.VMNamespace)
 
-		s.planReboot("node-[02-04]").wantNamed(rollout.CodeDowntime, "a-of-node-02", "b-of-node-04")
+		s.planReboot("node-[02-04]").wantNamed(finding.CodeDowntime, "a-of-node-02", "b-of-node-04")
 		s.reboot("node-[02-04]", "--verify-timeout", "20s").failure().says(t, exitFailed, notReady, "-of-node-0")
 		s.wantRebooted("node-02", "node-03")
 		if stopped := kubevirt.ShutDown(); slices.Contains(stopped, "a-of-node-04") || kubevirt.Running() < 2 {

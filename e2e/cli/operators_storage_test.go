@@ -7,6 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/internal/standins"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 // Each kind of storage is slow on another node, so that the wait for one never covers for another.
@@ -23,9 +24,9 @@ func TestI27ByDefaultTheNextNodeWaitsUntilTheDataIsRedundantAgain(t *testing.T) 
 		rook.SetRecovery("node-04", longRecovery)
 
 		plan := s.planReboot("node-[02-05]")
-		plan.wantNamed(rollout.CodeCheckPassed, "Piraeus", "Longhorn", "Rook")
-		plan.wantUnnamed(rollout.CodeDowntime, "linstor-satellite")
-		plan.wantUnnamed(rollout.CodeNotVerified, "linstor.csi.linbit.com", "driver.longhorn.io", "rbd.csi.ceph.com")
+		plan.wantNamed(finding.CodeCheckPassed, "Piraeus", "Longhorn", "Rook")
+		plan.wantUnnamed(finding.CodeDowntime, "linstor-satellite")
+		plan.wantUnnamed(finding.CodeNotVerified, "linstor.csi.linbit.com", "driver.longhorn.io", "rbd.csi.ceph.com")
 
 		s.reboot("node-[02-05]").says(t, exitDone)
 		s.wantRebooted("node-02", "node-03", "node-04", "node-05")
@@ -44,7 +45,7 @@ func TestI27LonghornsDefaultsOnTwoWorkersStopNoRollout(t *testing.T) {
 		longhorn := s.StartLonghorn(t, workers, standins.Volume{Name: "pvc-old", Nodes: workers, Wanted: 3})
 		data := longhorn.Data("pvc-old")
 		data.SetRecovery("node-02", standins.Forever)
-		s.planReboot("node-[02-03]").wantNone(rollout.CodeStorageDegraded)
+		s.planReboot("node-[02-03]").wantNone(finding.CodeStorageDegraded)
 
 		var user sync.WaitGroup
 		defer user.Wait()
@@ -75,8 +76,8 @@ func TestI27DegradedDataNeedsConsentAndIsStillAwaited(t *testing.T) {
 		}
 		rook.AwaitCheck(t)
 
-		s.planReboot("node-[02-04]").wantNamed(rollout.CodeStorageDegraded, "Piraeus", "Longhorn", "Rook")
-		s.reboot("node-[02-04]").says(t, exitRefused, string(rollout.CodeStorageDegraded))
+		s.planReboot("node-[02-04]").wantNamed(finding.CodeStorageDegraded, "Piraeus", "Longhorn", "Rook")
+		s.reboot("node-[02-04]").says(t, exitRefused, string(finding.CodeStorageDegraded))
 		s.wantRebooted()
 
 		piraeus.SetRecovery("node-02", longRecovery)
@@ -98,8 +99,8 @@ func TestI27DegradedDataNeedsConsentAndIsStillAwaited(t *testing.T) {
 		piraeus := s.StartPiraeus(t, standins.PiraeusOptions{Nodes: []string{"node-02", "node-03"}, TieBreaker: "node-04"})
 		piraeus.SplitBrain("node-03")
 
-		s.planReboot("node-[02-03]").wantNamed(rollout.CodeStorageDegraded, "pvc-drbd", "node-02", "node-03", "StandAlone")
-		s.provision("cluster", "health", "-o", "json").says(t, exitDone, string(rollout.CodeStorageDegraded), "pvc-drbd")
+		s.planReboot("node-[02-03]").wantNamed(finding.CodeStorageDegraded, "pvc-drbd", "node-02", "node-03", "StandAlone")
+		s.provision("cluster", "health", "-o", "json").says(t, exitDone, string(finding.CodeStorageDegraded), "pvc-drbd")
 	})
 
 	site.test("with a copy that the rollout has lost for good", func(t *testing.T, s operatorSite) {
@@ -113,7 +114,7 @@ func TestI27DegradedDataNeedsConsentAndIsStillAwaited(t *testing.T) {
 		s.wantRebooted("node-02", "node-03")
 		wantCopies(t, "Longhorn", longhorn, 1, 2)
 
-		s.provision("cluster", "health", "-o", "json").says(t, exitDone, string(rollout.CodeStorageDegraded), "pvc-lost")
+		s.provision("cluster", "health", "-o", "json").says(t, exitDone, string(finding.CodeStorageDegraded), "pvc-lost")
 	})
 
 	site.test("and no advice outlasts an abandoned rollout", func(t *testing.T, s operatorSite) {

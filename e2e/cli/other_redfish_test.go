@@ -10,7 +10,7 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 func loadOnlyBMC(t *testing.T, f *fleet.Fleet) inventory.BMC {
@@ -106,11 +106,11 @@ func TestI1ABMCWithoutIdentityIsHeldWithAdviceThatWorks(t *testing.T) {
 	profile.NoInterfaces = true
 	f := startFleet(t, fleet.Config{Nodes: 1, Profile: profile})
 	discover(t, f).says(t, exitDone, "ipmi://", "bmc: null")
-	if n := planned(t, f, "demo")["node-01"]; n.Action != install.ActionHold || !strings.Contains(n.Hint, "bmc: null") {
+	if n := planned(t, f, "demo")["node-01"]; n.Action != api.ActionHold || !strings.Contains(n.Hint, "bmc: null") {
 		t.Errorf("the plan is %s: %s; %s", n.Action, n.Reason, n.Hint)
 	}
 	forget(t, f, func(m *fleet.Machine) string { return "install: true\nbmc: null\nmac: " + m.Hardware.MACs[0] + "\n" })
-	if n := planned(t, f, "demo")["node-01"]; n.Action != install.ActionInstall {
+	if n := planned(t, f, "demo")["node-01"]; n.Action != api.ActionInstall {
 		t.Errorf("without the BMC, the plan is %s: %s", n.Action, n.Reason)
 	}
 }

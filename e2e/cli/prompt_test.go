@@ -7,7 +7,7 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // addressOnly returns a fleet of three machines. The files of the first two give no serial. The
@@ -41,7 +41,7 @@ func TestAPersonSeesWhichMachinesAreKnownByTheirBMCAddressAlone(t *testing.T) {
 	}
 	nodes := planned(t, f, "demo")
 	got := []identity.Key{nodes["node-01"].IdentifiedBy, nodes["node-02"].IdentifiedBy, nodes["node-03"].IdentifiedBy}
-	if got[0] != install.ByBMCAddress || got[1] != install.ByBMCAddress || got[2] != identity.KeySerial {
+	if got[0] != api.ByBMCAddress || got[1] != api.ByBMCAddress || got[2] != identity.KeySerial {
 		t.Errorf("identified by %q", got)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -117,7 +117,7 @@ func TestAClusterWithoutANetworkPluginEndsWellAndSaysWhatFollows(t *testing.T) {
 	}
 	edit(t, f, "provision.yaml", "readyTimeout: 2m", "readyTimeout: 2s")
 	r, last := provisionCluster(t, f, "prod", "--until", "ready")
-	if e := last["node-01"]; r.status != exitFailed || e.Cause != string(install.CauseNotReady) || !strings.Contains(e.Hint, "no CNI") {
+	if e := last["node-01"]; r.status != exitFailed || e.Cause != string(api.CauseNotReady) || !strings.Contains(e.Hint, "no CNI") {
 		t.Errorf("with --until ready: status %d, last event %+v", r.status, e)
 	}
 	writeFile(t, filepath.Join(filepath.Dir(f.ConfigFile()), "none.yaml"), "cluster: {network: {cni: {name: none}}, inlineManifests: [{name: a, contents: 'kind: Job'}]}\n")
@@ -203,14 +203,14 @@ func TestAFailureAfterMaintenanceIsNamed(t *testing.T) {
 		name   string
 		adjust func(*fleet.Machine)
 		edits  [][3]string // file, old, new
-		cause  install.Cause
+		cause  api.Cause
 		want   string
 		// installed says whether something may be on the disk at the end.
 		installed bool
 	}{
 		{
 			name: "selector matches no disk", edits: [][3]string{{"configs/prod/node-01.yaml", "disk: /dev/vda", "disk: /dev/sdz"}},
-			cause: install.CauseInstallDisk, want: "/dev/vda",
+			cause: api.CauseInstallDisk, want: "/dev/vda",
 		},
 		{
 			name: "selector matches several disks",
@@ -218,24 +218,24 @@ func TestAFailureAfterMaintenanceIsNamed(t *testing.T) {
 				m.Devices = []talosnode.Device{{Path: "/dev/sda", Size: 1 << 40}, {Path: "/dev/sdb", Size: 1 << 40}}
 			},
 			edits: [][3]string{{"configs/prod/node-01.yaml", "disk: /dev/vda", "diskSelector:\n            size: '>= 100GB'"}},
-			cause: install.CauseInstallDisk, want: "/dev/sdb",
+			cause: api.CauseInstallDisk, want: "/dev/sdb",
 		},
 		{
 			name:   "another version is installed",
 			adjust: func(m *fleet.Machine) { m.Faults.InstalledVersion = "v1.12.11" },
-			cause:  install.CauseInstalledDiffers, want: "Talos version is v1.12.11, not v1.13.9", installed: true,
+			cause:  api.CauseInstalledDiffers, want: "Talos version is v1.12.11, not v1.13.9", installed: true,
 		},
 		{
 			name:   "the install image cannot be pulled",
 			adjust: func(m *fleet.Machine) { m.Faults.PullFails = true },
 			edits:  [][3]string{{"provision.yaml", "installTimeout: 2m", "installTimeout: 5s"}},
-			cause:  install.CauseNotInstalled, want: "its log says: task install (1/1): failed: pulling the installer image",
+			cause:  api.CauseNotInstalled, want: "its log says: task install (1/1): failed: pulling the installer image",
 		},
 		{
 			name:   "Kubernetes never says Ready",
 			adjust: func(m *fleet.Machine) { m.Faults.NeverReady = true },
 			edits:  [][3]string{{"provision.yaml", "readyTimeout: 2m", "readyTimeout: 8s"}},
-			cause:  install.CauseNotReady, want: `"node-01" is not ready`, installed: true,
+			cause:  api.CauseNotReady, want: `"node-01" is not ready`, installed: true,
 		},
 	}
 	for _, tt := range tests {
@@ -297,8 +297,8 @@ func TestI6EtcdIsNotBootstrappedWhileAControlPlaneIsSilent(t *testing.T) {
 	edit(t, f, "provision.yaml", "readyTimeout: 2m", "readyTimeout: 8s")
 	r, last := provisionCluster(t, f, "prod")
 	e := last["node-01"]
-	if r.status != exitFailed || e.Message != string(install.CauseBootstrap) || !strings.Contains(e.Error, "node-02") {
-		t.Errorf("status %d, last event %+v; want %q, because of node-02", r.status, e, install.CauseBootstrap)
+	if r.status != exitFailed || e.Message != string(api.CauseBootstrap) || !strings.Contains(e.Error, "node-02") {
+		t.Errorf("status %d, last event %+v; want %q, because of node-02", r.status, e, api.CauseBootstrap)
 	}
 	if n := bootstraps(f); n != 0 {
 		t.Errorf("etcd was bootstrapped %d times although a control plane may have its data", n)
@@ -316,8 +316,8 @@ func TestI6EtcdIsNotBootstrappedWhileARoleIsUnknown(t *testing.T) {
 	}
 	r, last := provisionCluster(t, f, "prod")
 	e := last["node-01"]
-	if r.status != exitFailed || e.Message != string(install.CauseBootstrap) || !strings.Contains(e.Error, "whether node-02 is a control plane") {
-		t.Errorf("status %d, last event %+v; want %q, because of node-02", r.status, e, install.CauseBootstrap)
+	if r.status != exitFailed || e.Message != string(api.CauseBootstrap) || !strings.Contains(e.Error, "whether node-02 is a control plane") {
+		t.Errorf("status %d, last event %+v; want %q, because of node-02", r.status, e, api.CauseBootstrap)
 	}
 	if n := bootstraps(f); n != 0 {
 		t.Errorf("etcd was bootstrapped %d times although a node may have its data", n)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // readyCluster returns a fleet with a cluster that this program has taken to Ready.
@@ -30,7 +30,7 @@ func TestI12AWorkerIsNotWipedForADiskThatItDoesNotHave(t *testing.T) {
 	}, fleet.Cluster{Name: "prod", ControlPlanes: 1, Workers: 1})
 	edit(t, f, "configs/prod/node-02.yaml", "disk: /dev/vda", "disk: /dev/nvme0n1")
 	n := planned(t, f, "prod", "--node", "node-02", "--reinstall", "node-02")["node-02"]
-	if n.Action != install.ActionHold || n.Cause != install.CauseInstallDisk || !strings.Contains(n.Reason, "/dev/vda") {
+	if n.Action != api.ActionHold || n.Cause != api.CauseInstallDisk || !strings.Contains(n.Reason, "/dev/vda") {
 		t.Errorf("node-02 is planned %s, %s: %s; want it held, with the disks that it has", n.Action, n.Cause, n.Reason)
 	}
 	r, last := provisionCluster(t, f, "prod", "--node", "node-02", "--reinstall", "node-02")
@@ -47,7 +47,7 @@ func TestI13TheOnlyControlPlaneIsReinstalledOnlyByWhoAcceptsTheLoss(t *testing.T
 	t.Parallel()
 	f := readyCluster(t, nil, one)
 	n := planned(t, f, "prod", "--reinstall", "node-01")["node-01"]
-	if n.Action != install.ActionHold || n.Cause != install.CauseEtcd || !strings.Contains(n.Hint, "--accept-data-loss") {
+	if n.Action != api.ActionHold || n.Cause != api.CauseEtcd || !strings.Contains(n.Hint, "--accept-data-loss") {
 		t.Errorf("node-01 is planned %s, %s: %s -> %s", n.Action, n.Cause, n.Reason, n.Hint)
 	}
 	if r, _ := provisionCluster(t, f, "prod", "--reinstall", "node-01"); r.status != exitRefused {
@@ -108,12 +108,12 @@ func TestI13NoControlPlaneIsReinstalledWhileAnotherIsAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := planned(t, f, "prod", "--node", "node-01", "--reinstall", "node-01")["node-01"]
-	if n.Action != install.ActionHold || n.Cause != install.CauseEtcd || !strings.Contains(n.Reason, "node-03") {
+	if n.Action != api.ActionHold || n.Cause != api.CauseEtcd || !strings.Contains(n.Reason, "node-03") {
 		t.Errorf("node-01 is planned %s, %s: %s", n.Action, n.Cause, n.Reason)
 	}
 	// The control plane that is away may be reinstalled.
 	n = planned(t, f, "prod", "--node", "node-03", "--reinstall", "node-03", "--wipe-volumes", "EPHEMERAL")["node-03"]
-	if n.Action != install.ActionInstall {
+	if n.Action != api.ActionInstall {
 		t.Errorf("node-03, which is away, is planned %s, %s: %s", n.Action, n.Cause, n.Reason)
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // These tests continue the jobs that the last release with schema 4, 537b3219, has left unfinished. This build takes a fleet to
@@ -184,7 +184,7 @@ func TestI8ANewDaemonContinuesTheUpgradeOfAReleasesDaemonByItself(t *testing.T) 
 	t.Parallel()
 	s := newReleasedSite(t, oneAndTwo())
 	daemon := s.begin("serve", "--log-level", "error")
-	client, err := web.NewClient(web.Endpoint{Socket: filepath.Join(folderOf(s.Fleet), "state", "run.sock")})
+	client, err := client.New(client.Endpoint{Socket: filepath.Join(folderOf(s.Fleet), "state", "run.sock")})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,11 +12,11 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon/host"
 	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // The daemon does not call cluster.Restore.Run, which is released.
@@ -43,7 +43,7 @@ func TestAProgramWithoutADaemonRestoresOnlyWhatItHasPlanned(t *testing.T) {
 		t.Fatal(err)
 	}
 	restoreWith := func(digest string) *cluster.Restore {
-		request := web.RestoreRequest{Cluster: "prod", Identities: web.Identities(key), Digest: digest}
+		request := api.RestoreRequest{Cluster: "prod", Identities: api.Identities(key), Digest: digest}
 		restore, err := host.New(options).Restore(t.Context(), request, "ada", source.Generation{Folder: config.Inventory, Tree: tree}, func(store.Event) {})
 		if err != nil {
 			t.Fatal(err)
@@ -55,14 +55,14 @@ func TestAProgramWithoutADaemonRestoresOnlyWhatItHasPlanned(t *testing.T) {
 		t.Fatal(err)
 	}
 	errBusy := errors.New("other work cannot be ended")
-	busy := func(context.Context, web.RestorePlan) error { return errBusy }
+	busy := func(context.Context, api.RestorePlan) error { return errBusy }
 	if err := restoreWith("another").Run(t.Context(), busy); !errors.As(err, new(live.Refused)) {
 		t.Errorf("another digest: %v", err)
 	}
 	if err := restoreWith(plan.Digest).Run(t.Context(), busy); !errors.Is(err, errBusy) || s.report().Recoveries != 0 {
 		t.Errorf("beside other work: %v, %+v", err, s.report())
 	}
-	if err := restoreWith(plan.Digest).Run(t.Context(), func(context.Context, web.RestorePlan) error { return nil }); err != nil {
+	if err := restoreWith(plan.Digest).Run(t.Context(), func(context.Context, api.RestorePlan) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	s.isRestored("backed up", 1, "node-01")

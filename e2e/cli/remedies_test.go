@@ -6,7 +6,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 func TestStatusShowsNodesThatWereNotRunAndEachRemedyOnce(t *testing.T) {
@@ -42,7 +42,7 @@ func TestTheRemedyForADeadBMCHasItsAddress(t *testing.T) {
 		}
 	}
 	n := planned(t, f, "demo")["node-01"]
-	if n.Cause != install.CauseBMCUnreachable || !strings.Contains(n.Hint, "curl -k "+dead+"/redfish/v1/") || strings.Contains(n.Reason, "bmc.address") {
+	if n.Cause != api.CauseBMCUnreachable || !strings.Contains(n.Hint, "curl -k "+dead+"/redfish/v1/") || strings.Contains(n.Reason, "bmc.address") {
 		t.Errorf("cause %q, reason %q, remedy %q", n.Cause, n.Reason, n.Hint)
 	}
 }

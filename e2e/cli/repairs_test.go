@@ -17,9 +17,9 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
-	"github.com/talos-provision/provision/provisioner/status/health"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func (g growingCluster) readNodeFile(name string) string {
@@ -201,7 +201,7 @@ func TestAReinstallationFinishesWithoutADiskThatFailsItsWipe(t *testing.T) {
 	}
 	_, advice, _ := strings.Cut(failed.out+failed.err, "to finish without")
 	s.runQuoted(advice, "--reinstall", "--yes").says(t, exitDone)
-	s.verdictIs(health.Healthy)
+	s.verdictIs(verdict.Healthy)
 }
 
 func TestAReinstallationOfANodeWithoutInstallTrueDoesNotSucceed(t *testing.T) {
@@ -230,7 +230,7 @@ func TestANewServerAtTheBMCAddressOfADeadOneIsShownAsNotInstalled(t *testing.T) 
 	edit(t, s.Fleet, "configs/prod/node-07.yaml", "node-02", "node-07")
 	s.push()
 
-	var detail web.NodeDetail
+	var detail api.NodeDetail
 	s.eventually("the new server to be no member", func() bool {
 		described := provision(t, "describe", "node-07", "--config", s.ConfigFile(), "-o", "json")
 		return json.Unmarshal([]byte(described.out), &detail) == nil && detail.Health != nil && detail.Health.Status == lifecycle.NotMember
@@ -252,7 +252,7 @@ func TestTheRecipeForDisposalLeavesNothingOnTheDisksOrInTheCluster(t *testing.T)
 	if left := s.machine("node-02").Partitions(); len(left) > 0 || slices.Contains(s.nodeObjects(), "node-02") {
 		t.Errorf("it has %+v, and Kubernetes has %v", left, s.nodeObjects())
 	}
-	s.verdictIs(health.Healthy)
+	s.verdictIs(verdict.Healthy)
 }
 
 func TestAVolumeTakesItsReplacedDiskAtOnce(t *testing.T) {

@@ -13,8 +13,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/job/install"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 func TestI18ResumeContinuesAJobWithTheFlagsThatBeganIt(t *testing.T) {
@@ -73,7 +72,7 @@ func TestI18ResumeContinuesAJobWithTheFlagsThatBeganIt(t *testing.T) {
 			if want := strings.Count(line, "node-0"); int(zeroed.Load()) < want || s.machine("node-02").LeftOn("/dev/vdb") != nil {
 				t.Errorf("%d disks were zeroed, want %d", zeroed.Load(), want)
 			}
-			if c := shownCondition(t, s.Fleet); c.Status == web.ConditionSuspended {
+			if c := shownCondition(t, s.Fleet); c.Status == api.ConditionSuspended {
 				t.Errorf("the condition is %+v", c)
 			}
 		})
@@ -99,7 +98,7 @@ func TestI19ASuspensionDuringAResumedJobOutlastsIt(t *testing.T) {
 	suspend := func() { s.provision("suspend", "--reason", "freeze").says(t, exitDone) }
 	duringWipe.Store(&suspend)
 	s.provision("resume", "--yes").says(t, exitDone, "freeze")
-	if c := shownCondition(t, s.Fleet); !c.Has(web.BlockerSuspended) {
+	if c := shownCondition(t, s.Fleet); !c.Has(api.BlockerSuspended) {
 		t.Errorf("the condition is %+v", c)
 	}
 }
@@ -132,18 +131,18 @@ func TestI12ANodeIsNotWipedForAConfigWithTheAddressOfARunningNode(t *testing.T) 
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Clusters: prodOf(1, 2).Clusters})
 	swapFiles(t, s.Fleet, "prod/node-02.yaml", "prod/node-03.yaml") // their configs stay with the names
-	wantAction := func(reinstall string, want install.Action) {
+	wantAction := func(reinstall string, want api.Action) {
 		t.Helper()
-		var plan install.Plan
+		var plan api.Plan
 		r := s.provision("install", "--reinstall", reinstall, "--no-drain", "--dry-run", "-o", "json")
 		if err := json.Unmarshal([]byte(r.out), &plan); err != nil {
 			t.Fatalf("%v: %+v", err, r)
 		}
-		i := slices.IndexFunc(plan.Nodes, func(n install.PlanNode) bool { return n.Node == "node-02" })
+		i := slices.IndexFunc(plan.Nodes, func(n api.PlanNode) bool { return n.Node == "node-02" })
 		if n := plan.Nodes[i]; n.Action != want {
 			t.Errorf("with --reinstall %s, node-02 has the action %s, want %s: %s", reinstall, n.Action, want, n.Reason)
 		}
 	}
-	wantAction("node-02", install.ActionHold)
-	wantAction("node-02,node-03", install.ActionInstall)
+	wantAction("node-02", api.ActionHold)
+	wantAction("node-02,node-03", api.ActionInstall)
 }

@@ -10,10 +10,11 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // withState calls use with the state of a site that no command has open.
@@ -106,7 +107,7 @@ func TestI18ACommitExcludesANodeAndRevokesSingleNodeDuringARollout(t *testing.T)
 	d.until("the commit", func() bool { return d.generation() != planned })
 	writeFile(t, gate, "")
 	d.until("the control plane to be refused", func() bool {
-		return slices.ContainsFunc(d.upgrade().Obstacles, func(o web.Obstacle) bool { return o.Code == string(rollout.CodeSingleNode) })
+		return slices.ContainsFunc(d.upgrade().Obstacles, func(o api.Obstacle) bool { return o.Code == string(finding.CodeSingleNode) })
 	})
 	if diff := cmp.Diff(map[string]string{"node-01": before, "node-02": "v1.13.9", "node-03": before}, s.running()); diff != "" || len(s.cordoned()) > 0 {
 		t.Errorf("%q are cordoned; versions (-want +got):\n%s", s.cordoned(), diff)

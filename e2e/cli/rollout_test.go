@@ -18,8 +18,8 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // kinds returns what the history says was done to prod, the oldest first.
@@ -109,13 +109,13 @@ func TestI17ARevertEndsAnUpgradeByCommitAndTheDaemonTakesAPatchReleaseBack(t *te
 	edit(t, s.Fleet, "nodes/_defaults.yaml", before, "v1.13.9")
 	d := startDaemon(t, s.Fleet) // it finds the difference without a commit
 	d.until("the turn of the control plane", func() bool {
-		return slices.ContainsFunc(d.upgrade().Nodes, func(n web.UpgradeNode) bool { return n.Node == "node-01" })
+		return slices.ContainsFunc(d.upgrade().Nodes, func(n api.UpgradeNode) bool { return n.Node == "node-01" })
 	})
 	reverted := d.generation()
 	edit(t, s.Fleet, "nodes/_defaults.yaml", "v1.13.9", before)
 	d.until("the revert", func() bool { return d.generation() != reverted })
 	writeFile(t, gate, "")
-	d.untilCondition("Ready", func(c web.Condition) bool { return c.Status == web.ConditionReady })
+	d.untilCondition("Ready", func(c api.Condition) bool { return c.Status == api.ConditionReady })
 	s.allRun(before)
 	if diff := cmp.Diff(map[string]int{"node-01": 1, "node-02": 3}, s.boots()); diff != "" || len(s.cordoned()) > 0 {
 		t.Errorf("%q are cordoned; boots (-want +got):\n%s", s.cordoned(), diff)
@@ -161,14 +161,14 @@ func TestI17ARemovalPassesWindowsChecksAndHooksAndAnUpgradeCanFollow(t *testing.
 func TestI15ARemovalDestroysOnlyWhatItsConfirmedPlanNamed(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne, Kubernetes: true})
-	d, request := startDaemon(t, s.Fleet), web.RemovalRequest{Cluster: "prod", Node: "node-02"}
-	other, err := d.PlanRemoval(t.Context(), web.RemovalRequest{Cluster: "prod", Node: "node-01"})
+	d, request := startDaemon(t, s.Fleet), api.RemovalRequest{Cluster: "prod", Node: "node-02"}
+	other, err := d.PlanRemoval(t.Context(), api.RemovalRequest{Cluster: "prod", Node: "node-01"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	request.Digest = other.Digest
 	info, err := d.StartRemoval(t.Context(), request)
-	if !errors.Is(err, web.ErrPlanChanged) || len(s.cordoned()) > 0 {
+	if !errors.Is(err, api.ErrPlanChanged) || len(s.cordoned()) > 0 {
 		t.Errorf("the removal began as %+v, %v; %q are cordoned", info, err, s.cordoned())
 	}
 	s.wantHarmed()

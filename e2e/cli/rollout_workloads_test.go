@@ -14,10 +14,11 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/support/kubeapps"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // newSiteWithApp has two workers with a pod each, which is in a state from the next boot of its node on.
@@ -61,7 +62,7 @@ func TestI27AnUpgradeThatCrashesADaemonSetStopsAtItsCanaryUntilThatIsAccepted(t 
 	t.Parallel()
 	s, _ := newSiteWithApp(t, "DaemonSet", kubeapps.Crashing)
 	failed := s.command("--to", "v1.13.9", "--canary", "node-02", "--exclude", "node-01", "--verify-timeout", "30s", "--yes")
-	failed.says(t, exitFailed, string(rollout.CodeDowntime), "default/single", string(rollout.VerdictWorkloads), "default/storage", "CrashLoopBackOff")
+	failed.says(t, exitFailed, string(finding.CodeDowntime), "default/single", string(rollout.VerdictWorkloads), "default/storage", "CrashLoopBackOff")
 	if diff := cmp.Diff(map[string]string{"node-01": before, "node-02": "v1.13.9", "node-03": before}, s.running()); diff != "" || s.cordoned() != nil {
 		t.Fatalf("%v are cordoned; versions (-want +got):\n%s", s.cordoned(), diff)
 	}
@@ -125,10 +126,10 @@ func TestI24AfterARevertNoCommandAdvisesToContinueTheRollout(t *testing.T) {
 	}
 }
 
-func (s upgradeSite) findFailure() web.Blocker {
+func (s upgradeSite) findFailure() api.Blocker {
 	s.t.Helper()
 	c := shownCondition(s.t, s.Fleet)
-	if len(c.Blockers) == 0 || c.Blockers[0].Code != web.BlockerRolloutFailed {
+	if len(c.Blockers) == 0 || c.Blockers[0].Code != api.BlockerRolloutFailed {
 		s.t.Fatalf("the condition is %+v", c)
 	}
 	return c.Blockers[0]

@@ -11,7 +11,7 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // This is the main job of the program. There are three chassis of four boards, and the nodes of a
@@ -414,8 +414,8 @@ func TestANodeThatComesUpAtAnotherAddressIsNamed(t *testing.T) {
 	edit(t, f, "nodes/_defaults.yaml", "talos.platform=metal", "talos.platform=metal ip=:::::eth1::::pool.ntp.org")
 	r, last := installDemo(t, f)
 	e := last["node-01"]
-	if r.status != exitFailed || e.Message != string(install.CauseOtherAddress) || !strings.Contains(e.Error, "its own address "+f.Machines()[0].IP.String()) {
-		t.Errorf("status %d, last event %+v; want %q", r.status, e, install.CauseOtherAddress)
+	if r.status != exitFailed || e.Message != string(api.CauseOtherAddress) || !strings.Contains(e.Error, "its own address "+f.Machines()[0].IP.String()) {
+		t.Errorf("status %d, last event %+v; want %q", r.status, e, api.CauseOtherAddress)
 	}
 	if !strings.Contains(e.Hint, "ip=") {
 		t.Errorf("the hint %q does not name the usual reason", e.Hint)

@@ -9,7 +9,7 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // Machines with Secure Boot load their signed image by UEFI HTTP boot. They take the URL from their
@@ -126,7 +126,7 @@ func TestAPlanKnowsTheIDOfASchematic(t *testing.T) {
 	edit(t, f, "nodes/_defaults.yaml", "schematicID: "+fleet.VanillaSchematic, noapicSchematic)
 	edit(t, f, "nodes/demo/node-01.yaml", "secureBoot: true", "secureBoot: true\nkernelArgs: noapic nolapic")
 	r := provision(t, "plan", "--config", f.ConfigFile(), "--cluster", "demo", "-o", "json")
-	var plan install.Plan
+	var plan api.Plan
 	if err := json.Unmarshal([]byte(r.out), &plan); err != nil || r.status != exitDone || len(plan.Nodes) != 1 {
 		t.Fatalf("status %d, %v:\n%s%s", r.status, err, r.out, r.err)
 	}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/support/s3server"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 func TestI9TheDaemonBacksUpToS3ReportsAnOutageAndTellsNoKey(t *testing.T) {
@@ -66,10 +66,10 @@ func TestI9TheDaemonBacksUpToS3ReportsAnOutageAndTellsNoKey(t *testing.T) {
 
 	refuses.Store(true)
 	d.until("the webhook of the failure", sent("backup.failed"))
-	kept := backupData[[]web.Snapshot](s, "list", "prod")
+	kept := backupData[[]api.Snapshot](s, "list", "prod")
 	failed := s.backup("take", "prod")
 	failed.says(t, exitFailed, "AccessDenied")
-	if now := backupData[[]web.Snapshot](s, "list", "prod"); len(kept) != 2 || !slices.Equal(now, kept) {
+	if now := backupData[[]api.Snapshot](s, "list", "prod"); len(kept) != 2 || !slices.Equal(now, kept) {
 		t.Fatalf("a failed upload has changed %+v to %+v", kept, now)
 	}
 	verified := provision(t, "cluster", "backup", "verify", "prod", "--identity", key.File, "--config", remote.admin)

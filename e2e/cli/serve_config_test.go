@@ -14,8 +14,8 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon/controllers"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // printedConfig loads the output of a command in another folder.
@@ -158,7 +158,7 @@ func TestTheDaemonStartsFromServeConfigAndReachesTheBMCs(t *testing.T) {
 	if info := d.inventory(); info.Generation != clitest.RunGit(t, s.dir, "rev-parse", "HEAD") || info.Refused != nil {
 		t.Errorf("in use: %+v", info)
 	}
-	answer, err := d.Plan(t.Context(), web.RunRequest{Cluster: "demo"})
+	answer, err := d.Plan(t.Context(), api.RunRequest{Cluster: "demo"})
 	if err != nil || len(answer.Plan.Nodes) != 1 || answer.Plan.Nodes[0].Action != "install" {
 		t.Errorf("the plan is %+v, %v", answer, err)
 	}

@@ -14,7 +14,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 )
 
 // patience limits every wait of these tests. A test that waits so long has failed.
@@ -22,7 +23,7 @@ const patience = 3 * time.Minute
 
 // daemonProcess is `provision serve` in its own process.
 type daemonProcess struct {
-	*web.Client
+	*client.Client
 	t     *testing.T
 	cmd   *exec.Cmd
 	log   *logBuffer
@@ -43,7 +44,7 @@ func startDaemon(t *testing.T, f *fleet.Fleet) *daemonProcess {
 // launchDaemon starts the daemon of a fleet. The daemon ends with the test.
 func launchDaemon(t *testing.T, f *fleet.Fleet, env ...string) *daemonProcess {
 	t.Helper()
-	client, err := web.NewClient(web.Endpoint{Socket: filepath.Join(folderOf(f), "state", "run.sock")})
+	client, err := client.New(client.Endpoint{Socket: filepath.Join(folderOf(f), "state", "run.sock")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -179,7 +180,7 @@ func (d *daemonProcess) reload() string {
 }
 
 // inventory returns the generation of the inventory that is in use.
-func (d *daemonProcess) inventory() web.InventoryInfo {
+func (d *daemonProcess) inventory() api.InventoryInfo {
 	d.t.Helper()
 	info, err := d.Inventory(d.t.Context())
 	if err != nil {
@@ -197,7 +198,7 @@ func (d *daemonProcess) afterEdit(change func()) {
 }
 
 // runs returns the runs that the daemon knows.
-func (d *daemonProcess) runs() []web.RunInfo {
+func (d *daemonProcess) runs() []api.RunInfo {
 	d.t.Helper()
 	runs, err := d.Runs(d.t.Context())
 	if err != nil {
@@ -207,9 +208,9 @@ func (d *daemonProcess) runs() []web.RunInfo {
 }
 
 // finished waits until a run ends that is not one of the known ones, and returns it.
-func (d *daemonProcess) finished(known ...string) web.RunInfo {
+func (d *daemonProcess) finished(known ...string) api.RunInfo {
 	d.t.Helper()
-	var run web.RunInfo
+	var run api.RunInfo
 	d.until("a run to end", func() bool {
 		for _, r := range d.runs() {
 			if !r.Finished.IsZero() && !slices.Contains(known, r.ID) {
@@ -238,13 +239,13 @@ func (d *daemonProcess) node(name string) string {
 }
 
 // watch returns a channel with all events of the daemon from now on.
-func (d *daemonProcess) watch() <-chan web.Event {
+func (d *daemonProcess) watch() <-chan api.Event {
 	d.t.Helper()
 	ctx, cancel := context.WithCancel(d.t.Context())
-	events, done := make(chan web.Event, 10_000), make(chan struct{})
+	events, done := make(chan api.Event, 10_000), make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = d.StreamEvents(ctx, web.StreamOptions{Follow: true}, func(e web.Event) error {
+		_ = d.StreamEvents(ctx, api.StreamOptions{Follow: true}, func(e api.Event) error {
 			events <- e
 			return nil
 		})
@@ -257,7 +258,7 @@ func (d *daemonProcess) watch() <-chan web.Event {
 }
 
 // await returns the first event that is wanted.
-func await(t *testing.T, events <-chan web.Event, what string, wanted func(web.Event) bool) web.Event {
+func await(t *testing.T, events <-chan api.Event, what string, wanted func(api.Event) bool) api.Event {
 	t.Helper()
 	deadline := time.After(patience)
 	for {
@@ -274,16 +275,16 @@ func await(t *testing.T, events <-chan web.Event, what string, wanted func(web.E
 
 // in returns a condition. It is true for an event in which the node reaches the state, with the
 // message if one is given.
-func in(node, state, message string) func(web.Event) bool {
-	return func(e web.Event) bool {
+func in(node, state, message string) func(api.Event) bool {
+	return func(e api.Event) bool {
 		return e.Node == node && e.State == state && (message == "" || e.Message == message)
 	}
 }
 
 // begin makes the daemon begin a run of the cluster demo, as the command line does.
-func (d *daemonProcess) begin() web.RunInfo {
+func (d *daemonProcess) begin() api.RunInfo {
 	d.t.Helper()
-	r := web.RunRequest{Cluster: "demo"}
+	r := api.RunRequest{Cluster: "demo"}
 	answer, err := d.Plan(d.t.Context(), r)
 	if err != nil {
 		d.t.Fatal(err)

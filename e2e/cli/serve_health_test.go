@@ -15,8 +15,8 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // probedSite returns an adopted cluster, of which the state knows nothing. Its daemon will probe often.
@@ -28,10 +28,10 @@ func probedSite(t *testing.T, config fleet.Config, more string) upgradeSite {
 }
 
 // statusOf returns the status of a node of the daemon's only cluster.
-func (d *daemonProcess) statusOf(node string) web.NodeStatus {
+func (d *daemonProcess) statusOf(node string) api.NodeStatus {
 	d.t.Helper()
 	all, err := d.Statuses(d.t.Context(), "")
-	i := slices.IndexFunc(all, func(s web.NodeStatus) bool { return s.Node == node })
+	i := slices.IndexFunc(all, func(s api.NodeStatus) bool { return s.Node == node })
 	if i < 0 {
 		d.t.Fatalf("%s has no status: %v", node, err)
 	}
@@ -48,7 +48,7 @@ func (d *daemonProcess) untilHealth(want lifecycle.Health, machines ...*fleet.Ma
 // healthEvents returns the stored changes of health, as "node health".
 func (d *daemonProcess) healthEvents() (events []string) {
 	d.t.Helper()
-	err := d.StreamEvents(d.t.Context(), web.StreamOptions{}, func(e web.Event) error {
+	err := d.StreamEvents(d.t.Context(), api.StreamOptions{}, func(e api.Event) error {
 		if e.Health != "" {
 			events = append(events, e.Node+" "+e.Health)
 		}
@@ -105,7 +105,7 @@ func TestANodeWhosePowerIsCutIsReportedEverywhere(t *testing.T) {
 			t.Errorf("-o %s lists nodes without a state:\n%s%s", format, r.out, r.err)
 		}
 	}
-	var detail web.NodeDetail
+	var detail api.NodeDetail
 	r := provision(t, "describe", victim.Name, "--config", s.ConfigFile(), "-o", "json")
 	if json.Unmarshal([]byte(r.out), &detail) != nil || detail.Health == nil || detail.Health.Status != lifecycle.Down {
 		t.Errorf("describe -o json says:\n%s%s", r.out, r.err)
@@ -148,13 +148,13 @@ func TestARolloutRaisesNoHealthEvent(t *testing.T) {
 		probed := d.statusOf(slow.Name).Health.Checked
 		d.until("another sweep", func() bool { return d.statusOf(slow.Name).Health.Checked.After(probed) })
 	}
-	if status := d.statusOf(slow.Name); status.Health.Status != lifecycle.Progressing || status.Sync.Status != web.SyncUnknown {
+	if status := d.statusOf(slow.Name); status.Health.Status != lifecycle.Progressing || status.Sync.Status != api.SyncUnknown {
 		t.Errorf("during its reboot: %+v", status)
 	}
 	resume()
 	(<-ended).says(t, exitDone)
 	d.untilHealth(lifecycle.Healthy, s.Machines()...)
-	d.until("the drift from the inventory's version", func() bool { return d.statusOf(slow.Name).Sync.Status == web.OutOfSync })
+	d.until("the drift from the inventory's version", func() bool { return d.statusOf(slow.Name).Sync.Status == api.OutOfSync })
 	if events := d.healthEvents(); events != nil {
 		t.Errorf("the rollout raised %q", events)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // pausedFleet returns a fleet with one machine. The machine reaches one of the steps, but does not
@@ -23,7 +23,7 @@ func pausedFleet(t *testing.T, step string) (f *fleet.Fleet, m *fleet.Machine, r
 }
 
 // steps are moments in a run of node-01.
-var steps = map[string]func(web.Event) bool{
+var steps = map[string]func(api.Event) bool{
 	"powering off": in("node-01", "Armed", "powering off"),
 	"off":          in("node-01", "Armed", "powered off"),
 	"powering on":  in("node-01", "Armed", "powering on"),

@@ -6,8 +6,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/job/install"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // secondLater returns a fleet of two nodes. The second one is not to be installed yet.
@@ -22,7 +21,7 @@ func TestAPlanThatChangedIsRefusedWithTheNewOne(t *testing.T) {
 	t.Parallel()
 	f := secondLater(t)
 	d := startDaemon(t, f)
-	request := web.RunRequest{Cluster: "demo"}
+	request := api.RunRequest{Cluster: "demo"}
 	seen, err := d.Plan(t.Context(), request)
 	if err != nil {
 		t.Fatal(err)
@@ -30,11 +29,11 @@ func TestAPlanThatChangedIsRefusedWithTheNewOne(t *testing.T) {
 	d.afterEdit(func() { edit(t, f, "nodes/demo/node-02.yaml", "install: false", "install: true") })
 	request.Digest = seen.Digest
 	_, err = d.Start(t.Context(), request)
-	var refused *web.Error
-	if !errors.As(err, &refused) || !errors.Is(err, web.ErrPlanChanged) || refused.Plan == nil {
+	var refused *api.Error
+	if !errors.As(err, &refused) || !errors.Is(err, api.ErrPlanChanged) || refused.Plan == nil {
 		t.Fatalf("the old plan is answered by %v, want that it has changed", err)
 	}
-	if n := refused.Plan.Plan.Count(install.ActionInstall); n != 2 || refused.Plan.Digest == seen.Digest {
+	if n := refused.Plan.Plan.Count(api.ActionInstall); n != 2 || refused.Plan.Digest == seen.Digest {
 		t.Errorf("the new plan installs %d nodes under the digest %s", n, refused.Plan.Digest)
 	}
 	untouched(t, f.Machines()...)
@@ -52,7 +51,7 @@ func TestAPlanThatChangedIsRefusedWithTheNewOne(t *testing.T) {
 
 	// I8: a plan was confirmed, and another run has done the work since. The plan does not do it
 	// again.
-	if _, err := d.Start(t.Context(), request); !errors.Is(err, web.ErrPlanChanged) {
+	if _, err := d.Start(t.Context(), request); !errors.Is(err, api.ErrPlanChanged) {
 		t.Errorf("the plan of a run that is over is answered by %v, want that it has changed", err)
 	}
 	if got := powerOns(f); got[0] != 1 || got[1] != 1 {

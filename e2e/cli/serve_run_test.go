@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -81,8 +81,8 @@ func TestARunThroughTheDaemonIsLikeARunAlone(t *testing.T) {
 	}
 	for i, f := range []*fleet.Fleet{alone, served} {
 		results[i] = provision(t, "plan", "--config", f.ConfigFile(), "--cluster", "demo", "-o", "json")
-		var plan install.Plan
-		if err := json.Unmarshal([]byte(results[i].out), &plan); err != nil || len(plan.Nodes) != 2 || plan.Nodes[0].Action != install.ActionDone {
+		var plan api.Plan
+		if err := json.Unmarshal([]byte(results[i].out), &plan); err != nil || len(plan.Nodes) != 2 || plan.Nodes[0].Action != api.ActionDone {
 			t.Errorf("the plan is %+v, %v", plan, err)
 		}
 		if results[i].status != exitFailed {

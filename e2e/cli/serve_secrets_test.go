@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // I9: the daemon runs with its most detailed log. Its log, its answers and its files contain no
@@ -42,7 +42,7 @@ func TestI9TheDaemonTellsNoSecret(t *testing.T) {
 		t.Fatal(err)
 	}
 	shown["/backup"] = copied.Bytes()
-	answer, err := d.Plan(t.Context(), web.RunRequest{Cluster: "prod", Reinstall: "node-01"})
+	answer, err := d.Plan(t.Context(), api.RunRequest{Cluster: "prod", Reinstall: "node-01"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func TestI9TheDaemonTellsNoSecret(t *testing.T) {
 func (s remoteSite) get(t *testing.T, path string) []byte {
 	t.Helper()
 	if !strings.HasSuffix(path, "z") {
-		path = web.Prefix + path
+		path = api.Prefix + path
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

@@ -6,7 +6,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // I10: a plan that needs a BMC on which a run works waits for its turn.
@@ -20,7 +20,7 @@ func TestI10APlanDuringARunAsksNoBMCAtTheSameTime(t *testing.T) {
 	run := d.begin()
 	plans := 0
 	d.until("the run to end", func() bool {
-		answer, err := d.Plan(t.Context(), web.RunRequest{Cluster: "demo"})
+		answer, err := d.Plan(t.Context(), api.RunRequest{Cluster: "demo"})
 		if err != nil || len(answer.Plan.Nodes) != 1 {
 			t.Errorf("a plan during the run: %+v, %v", answer.Plan, err)
 		}

@@ -9,13 +9,13 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // suspensionCauses runs a command that prints suspensions, and returns them as "cluster cause, cluster cause".
 func suspensionCauses(t *testing.T, r result) string {
 	t.Helper()
-	var all []web.Suspension
+	var all []api.Suspension
 	if err := unmarshalStrict([]byte(r.out), &all); err != nil || r.status != exitDone {
 		t.Fatalf("status %d, %v: %+v", r.status, err, r)
 	}
@@ -63,7 +63,7 @@ func TestI19APlanShowsASuspension(t *testing.T) {
 	at("suspend", "--reason", "ask @mei").says(t, exitDone)
 	at("plan").says(t, exitDone, "ask @mei", "provision resume --cluster demo")
 	at("plan", "-o", "markdown").says(t, exitDone, "ask &#64;mei", "provision resume --cluster demo")
-	var plan struct{ Suspensions []web.Suspension }
+	var plan struct{ Suspensions []api.Suspension }
 	if err := json.Unmarshal([]byte(at("plan", "-o", "json").out), &plan); err != nil || len(plan.Suspensions) != 1 || plan.Suspensions[0].Reason != "ask @mei" {
 		t.Errorf("in JSON: %+v, %v", plan, err)
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner/status/health"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 )
 
 func newFlannelSite(t *testing.T) upgradeSite {
@@ -77,34 +77,34 @@ func (s upgradeSite) reportFlannel(ready corev1.ConditionStatus, state corev1.Co
 func TestI24ACrashingCNIIsUnhealthyUntilTheAdvisedRevert(t *testing.T) {
 	t.Parallel()
 	s := newFlannelSite(t)
-	api := s.Kubernetes("prod")
+	kube := s.Kubernetes("prod")
 	s.applyFlannel(flannelPatch("DaemonSet", "1", "eth1")).says(t, exitDone)
-	s.verdictIs(health.Healthy)
-	if err := api.AddPod(t.Context(), kubeapi.Pod{Name: "kube-flannel", Node: "node-01", Owner: "DaemonSet", Labels: map[string]string{"app": "flannel"}}); err != nil {
+	s.verdictIs(verdict.Healthy)
+	if err := kube.AddPod(t.Context(), kubeapi.Pod{Name: "kube-flannel", Node: "node-01", Owner: "DaemonSet", Labels: map[string]string{"app": "flannel"}}); err != nil {
 		t.Fatal(err)
 	}
 	longAfterBoot := metav1.NewTime(time.Now().Add(time.Hour))
 	s.reportFlannel(corev1.ConditionFalse, corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{
 		ExitCode: 1, Reason: "Error", StartedAt: longAfterBoot, FinishedAt: longAfterBoot, Message: "no link for hunter2hunter2",
 	}})
-	s.eventually("the status of Flannel", func() bool { return api.DegradeDaemonSet(t.Context(), "default", "kube-flannel") == nil })
+	s.eventually("the status of Flannel", func() bool { return kube.DegradeDaemonSet(t.Context(), "default", "kube-flannel") == nil })
 
 	const cause = "no link for [hidden]"
 	broken := flannelPatch("DaemonSet", "2", "eth1")
 	s.applyFlannel(broken, "--manifests", "skip").says(t, exitDone)
 	failed := s.applyFlannel(broken, "--verify-timeout", "10s")
 	failed.says(t, exitFailed, "default/kube-flannel on node-01", cause, "revert or fix the change, and run `provision config apply --cluster prod`")
-	report := s.verdictIs(health.Unhealthy, "network-pod-failing")
+	report := s.verdictIs(verdict.Unhealthy, "network-pod-failing")
 	edit(t, s.Fleet, "provision.yaml", "talos:\n", "serve: {probeInterval: 500ms}\ntalos:\n")
 	d := launchDaemon(t, s.Fleet)
-	probed := d.untilVerdict(web.ClusterUnhealthy).Findings[0]
+	probed := d.untilVerdict(api.ClusterUnhealthy).Findings[0]
 	if probed.Node != "node-01" || !strings.Contains(probed.Text, cause) || probed.Text != report.Findings[0].Text {
 		t.Errorf("the daemon finds %+v, and the command %+v", probed, report.Findings)
 	}
 	d.stop()
 
 	s.applyFlannel(flannelPatch("DaemonSet", "1", "eth0")).says(t, exitDone, "(repair)")
-	s.verdictIs(health.Healthy)
+	s.verdictIs(verdict.Healthy)
 }
 
 // The workload is a Deployment, because the real controller of DaemonSets would compete with its stand-in.

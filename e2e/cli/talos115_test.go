@@ -9,9 +9,9 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/api/causes"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/status/diagnosis"
 )
 
 // Talos 1.15 lists no etcd service before its bootstrap.
@@ -83,12 +83,12 @@ func TestTheStepsForANodeThatGetsNoTimeAfterItsUpgradeEndAtReady(t *testing.T) {
 	s := newRenderedSite(t, fleet.Config{Clusters: oneAndTwoWorkers, TalosVersion: "v1.13.9", Adjust: func(m *fleet.Machine) { m.Faults.NoNTS = true }}, "v1.35.0", "")
 	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "talosVersion: v1.13.9", "talosVersion: v1.14.1")
 
-	if codes := s.plannedCodes("--no-drain", "--running-kubernetes", "v1.35.0"); !slices.Contains(codes, rollout.CodeConfigWarning) {
+	if codes := s.plannedCodes("--no-drain", "--running-kubernetes", "v1.35.0"); !slices.Contains(codes, finding.CodeConfigWarning) {
 		t.Errorf("the plan does not mention NTS: %v", codes)
 	}
 
 	s.upgradeTo("v1.14.1", "--canary", "node-02", "--yes").says(t, exitFailed)
-	s.provision("cluster", "health", "-o", "json").says(t, exitFailed, string(diagnosis.NoTimeSync))
+	s.provision("cluster", "health", "-o", "json").says(t, exitFailed, string(causes.NoTimeSync))
 
 	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "talosVersion:", "ntp: 10.0.0.1\ntalosVersion:")
 	s.provision("config", "apply", "--no-drain", "--yes").says(t, exitDone)

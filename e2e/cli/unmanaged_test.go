@@ -19,9 +19,9 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // inProd runs a command for the cluster prod.
@@ -38,9 +38,9 @@ func (s upgradeSite) deleteNodeFile(name string) {
 }
 
 // unmanagedOf returns the members without a file in the JSON of a command.
-func (s upgradeSite) unmanagedOf(args ...string) []web.UnmanagedMember {
+func (s upgradeSite) unmanagedOf(args ...string) []api.UnmanagedMember {
 	s.t.Helper()
-	var report struct{ Unmanaged []web.UnmanagedMember }
+	var report struct{ Unmanaged []api.UnmanagedMember }
 	r := s.inProd(append(args, "-o", "json")...)
 	if err := json.Unmarshal([]byte(r.out), &report); err != nil {
 		s.t.Fatalf("%v: %v\n%s%s", args, err, r.out, r.err)
@@ -77,14 +77,14 @@ func TestAMemberWithoutAFileIsDriftUntilThePrintedCommandHasRun(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	worker := web.UnmanagedMember{Name: "node-05", Role: "worker", Address: s.machine("node-05").IP.String(), Command: "provision remove node-05 --cluster prod"}
+	worker := api.UnmanagedMember{Name: "node-05", Role: "worker", Address: s.machine("node-05").IP.String(), Command: "provision remove node-05 --cluster prod"}
 	worker.Release = "provision release node-05 --cluster prod"
 	s.inProd("remove", "node-04", "--yes").says(t, exitUsage, "node-04") // its machine has a file
 	if err := os.Rename(filepath.Join(folder, "renamed.yaml"), filepath.Join(folder, "node-04.yaml")); err != nil {
 		t.Fatal(err)
 	}
 	for _, command := range [][]string{{"plan"}, {"cluster", "health"}} {
-		if diff := cmp.Diff([]web.UnmanagedMember{worker}, s.unmanagedOf(command...)); diff != "" {
+		if diff := cmp.Diff([]api.UnmanagedMember{worker}, s.unmanagedOf(command...)); diff != "" {
 			t.Errorf("%v (-want +got):\n%s", command, diff)
 		}
 	}
@@ -133,10 +133,10 @@ func TestADaemonNamesTheRemovalOfADeadNodeAndForgetsItWithItsFile(t *testing.T) 
 	}
 	edit(t, s.Fleet, "provision.yaml", "talos:\n", "serve: {probeInterval: 500ms}\ntalos:\n")
 	d := startDaemon(t, s.Fleet)
-	unmanaged := func() []web.UnmanagedMember {
+	unmanaged := func() []api.UnmanagedMember {
 		all, err := d.Comparisons(t.Context())
 		if err != nil || len(all) == 0 {
-			return []web.UnmanagedMember{{}}
+			return []api.UnmanagedMember{{}}
 		}
 		return all[0].Unmanaged
 	}

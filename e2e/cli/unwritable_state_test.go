@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // limitFiles lets every write beyond an offset fail, as on a full disk. That needs neither root nor a mount.
@@ -98,7 +98,7 @@ func TestI31ADaemonThatCannotWriteSaysSoAndStillReportsADeadNode(t *testing.T) {
 	d.until("the webhook of the backup", func() bool { return len(got.list("backup.failed")) > 0 })
 
 	health, err := d.Ready(t.Context())
-	failed := slices.IndexFunc(health.Checks, func(c web.Check) bool { return c.Name == web.StateCheck && !c.OK })
+	failed := slices.IndexFunc(health.Checks, func(c api.Check) bool { return c.Name == api.StateCheck && !c.OK })
 
 	if err != nil || health.OK || failed < 0 || reachable() != 0 {
 		t.Fatalf("the daemon looks healthy: %+v, %v", health, err)

@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // I8: a daemon is killed in the middle of an upgrade. The next daemon continues the upgrade by
@@ -27,7 +27,7 @@ func TestI8AnUpgradeOfAKilledDaemonIsCarriedOn(t *testing.T) {
 	if status := first.end(); status != exitDone {
 		t.Errorf("the client that watched it through the restart ended with status %d, want %d", status, exitDone)
 	}
-	if u := next.upgrade(); u.ID != begun.Run || u.Outcome != web.UpgradeDone {
+	if u := next.upgrade(); u.ID != begun.Run || u.Outcome != api.UpgradeDone {
 		t.Errorf("the next daemon has finished %+v, want %s", u, begun.Run)
 	}
 	s.allRun(after)
@@ -38,14 +38,14 @@ func TestI8AnUpgradeOfAKilledDaemonIsCarriedOn(t *testing.T) {
 }
 
 // upgrade returns the upgrade of the fleet's only cluster.
-func (d *daemonProcess) upgrade() web.UpgradeInfo {
+func (d *daemonProcess) upgrade() api.UpgradeInfo {
 	d.t.Helper()
 	all, err := d.Upgrades(d.t.Context())
 	if err != nil {
 		d.t.Fatal(err)
 	}
 	if len(all) == 0 {
-		return web.UpgradeInfo{}
+		return api.UpgradeInfo{}
 	}
 	return all[0]
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 // cordons watches the Node objects of a site and records which were cordoned.
@@ -135,7 +135,7 @@ func (s upgradeSite) otherIsRefused() {
 	s.t.Helper()
 	// The first controller works on the workers, so they may be away by now.
 	r := s.command("--state", filepath.Join(s.t.TempDir(), "other"), "--to", after, "--yes", "--exclude", "node-[04-05]")
-	r.says(s.t, exitRefused, guard.ErrLocked.Error())
+	r.says(s.t, exitRefused, workloads.ErrLocked.Error())
 }
 
 // A node that fails stays cordoned, and its Node object says why. When the node is repaired, the

@@ -10,6 +10,8 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -23,7 +25,7 @@ func (s upgradeSite) setSchematic(text string) {
 }
 
 // refusals returns the findings that keep the plan of an upgrade from beginning.
-func (s upgradeSite) refusals() []rollout.Finding {
+func (s upgradeSite) refusals() []finding.Finding {
 	s.t.Helper()
 	r := s.command(slices.Concat(withoutKubernetes, []string{"--single-node", "--dry-run", "-o", "json"})...)
 	var plan rollout.Plan
@@ -37,7 +39,7 @@ func (s upgradeSite) refusals() []rollout.Finding {
 func wantFailure(t *testing.T, events []store.Event, verdict rollout.Verdict, cause string) store.Event {
 	t.Helper()
 	for _, e := range slices.Backward(events) {
-		if e.State != string(rollout.Failed) {
+		if e.State != string(lifecycle.Failed) {
 			continue
 		}
 		if e.Message != string(verdict) || !strings.Contains(e.Error, cause) {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/provisioner/status/health"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 )
 
 const keptFile = "/var/lib/data/kept"
@@ -89,8 +89,8 @@ func TestANodeThatCannotBootItsUpgradeComesBackByThePrintedCommand(t *testing.T)
 			if diff := cmp.Diff(others, s.boots()); diff != "" {
 				t.Errorf("boots (-want +got):\n%s", diff)
 			}
-			s.verdictIs(health.Healthy)
-			if c := shownCondition(t, s.Fleet); c.Has(web.BlockerRolloutFailed, web.BlockerRolloutStopped) {
+			s.verdictIs(verdict.Healthy)
+			if c := shownCondition(t, s.Fleet); c.Has(api.BlockerRolloutFailed, api.BlockerRolloutStopped) {
 				t.Errorf("the failed upgrade is still open: %+v", c)
 			}
 		})
@@ -166,7 +166,7 @@ func loseNodeWithGRUB(t *testing.T) upgradeSite {
 
 	s.machine("node-02").BootPreviousEntry()
 	s.eventually("the previous version to run", func() bool { return s.running()["node-02"] == before })
-	s.verdictIs(health.Healthy, "unbooted-installation")
+	s.verdictIs(verdict.Healthy, "unbooted-installation")
 
 	return s
 }
@@ -188,7 +188,7 @@ func TestWithGRUBTheDoubtOutlastsTheRolloutUntilARebootEndsIt(t *testing.T) {
 
 	s := loseNodeWithGRUB(t)
 	s.provision("resume", "--abandon", shownCondition(t, s.Fleet).Blockers[0].Run, "--yes").says(t, exitDone)
-	s.verdictIs(health.Healthy, "unbooted-installation")
+	s.verdictIs(verdict.Healthy, "unbooted-installation")
 	s.command(append(withoutKubernetes, "--node", "node-02", "--to", "v1.13.9", "--yes")...).says(t, exitRefused, "talosctl rollback")
 
 	// That is what the rollback does.
@@ -201,7 +201,7 @@ func TestWithGRUBTheDoubtOutlastsTheRolloutUntilARebootEndsIt(t *testing.T) {
 	}
 
 	s.rebootWorker("--powercycle").says(t, exitDone)
-	s.verdictIs(health.Healthy)
+	s.verdictIs(verdict.Healthy)
 }
 
 func TestOnlyALostNodeIsBootedWhileItIsUnreachable(t *testing.T) {
@@ -238,7 +238,7 @@ func TestHealthReportsADefaultBootEntryThatHasNeverBooted(t *testing.T) {
 	s.loseNode("node-02", toAfter...)
 	s.machine("node-02").BootPreviousEntry()
 	s.eventually("the previous version to run", func() bool { return s.running()["node-02"] == before })
-	report := s.verdictIs(health.Healthy, "unbooted-installation")
+	report := s.verdictIs(verdict.Healthy, "unbooted-installation")
 	if len(report.Findings) != 1 || !strings.Contains(report.Findings[0].Hint, "talosctl rollback") {
 		t.Errorf("the findings are %+v", report.Findings)
 	}
@@ -256,15 +256,15 @@ func TestWithADaemonStatusLeadsFromALostNodeToReady(t *testing.T) {
 			_, former := s.loseNode("node-02")
 			if revertsFirst {
 				s.pushTalos(after, before)
-				s.d.untilCondition("without the rollout", func(c web.Condition) bool { return !c.Has(web.BlockerRolloutFailed) })
+				s.d.untilCondition("without the rollout", func(c api.Condition) bool { return !c.Has(api.BlockerRolloutFailed) })
 			}
-			s.d.untilCondition("advising the network boot", func(c web.Condition) bool { return strings.HasSuffix(c.Next, "--method pxe") })
+			s.d.untilCondition("advising the network boot", func(c api.Condition) bool { return strings.HasSuffix(c.Next, "--method pxe") })
 			s.eventually("its Node to be NotReady", func() bool { return s.remove("node-02", "--dead", "--dry-run").status == exitDone })
 			s.provision("cluster", "health").says(t, exitFailed, "--to "+before+" --method pxe")
 			pasteNext(t, s.Fleet, s.provision("status"))
 			s.wantRecovered("node-02", former)
 			if !revertsFirst {
-				s.d.untilCondition("suspended without a next command", func(c web.Condition) bool { return c.Status == web.ConditionSuspended && c.Next == "" })
+				s.d.untilCondition("suspended without a next command", func(c api.Condition) bool { return c.Status == api.ConditionSuspended && c.Next == "" })
 				s.provision("resume").says(t, exitRefused, "node-02")
 				s.pushTalos(after, before)
 			}
@@ -287,7 +287,7 @@ func TestAnUpgradeThatIsStoppedWhileItsNodeIsDownOffersTheRecovery(t *testing.T)
 	s.provision("stop").says(t, exitDone)
 	p.end()
 	s.eventually("its Node to be NotReady", func() bool { return s.remove("node-02", "--dead", "--dry-run").status == exitDone })
-	s.runQuoted(s.findBlocker(web.BlockerRolloutStopped).Hint, "pxe", "--yes").says(t, exitDone)
+	s.runQuoted(s.findBlocker(api.BlockerRolloutStopped).Hint, "pxe", "--yes").says(t, exitDone)
 	if got := s.machine("node-02").Disk.State(); got.Version != before || got.Volume != former.Volume {
 		t.Errorf("its disk has %s in the volume %s", got.Version, got.Volume)
 	}
@@ -313,7 +313,7 @@ func TestI19AResumedRecoveryKeepsTheNodeFromTheUpgradeThatHasLostIt(t *testing.T
 	s.provision("resume", "--yes").says(t, exitDone)
 	s.wantRecovered("node-02", former)
 
-	if c := shownCondition(t, s.Fleet); c.Status != web.ConditionSuspended || c.Next != "" {
+	if c := shownCondition(t, s.Fleet); c.Status != api.ConditionSuspended || c.Next != "" {
 		t.Errorf("the cluster is %s, and its next command is %q", c.Status, c.Next)
 	}
 }

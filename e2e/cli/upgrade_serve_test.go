@@ -10,8 +10,8 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // throughDaemon runs an upgrade without Kubernetes. If there is a daemon, the daemon carries it
@@ -47,7 +47,7 @@ func TestAnUpgradeThroughTheDaemonIsLikeOneAlone(t *testing.T) {
 		t.Fatalf("upgrades %+v, error %v", upgrades, err)
 	}
 	u := upgrades[0]
-	if u.ID != events[0].Run || u.Active || u.Outcome != web.UpgradeDone || u.Finished.IsZero() || u.Target != after || len(u.Nodes) != 4 || u.By == "" {
+	if u.ID != events[0].Run || u.Active || u.Outcome != api.UpgradeDone || u.Finished.IsZero() || u.Target != after || len(u.Nodes) != 4 || u.By == "" {
 		t.Errorf("afterwards the daemon says %+v", u)
 	}
 	for _, n := range u.Nodes {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 func TestTheHolderOfTheVIPGetsItsAPIServerLastAndHandsTheVIPOverFirst(t *testing.T) {
@@ -20,8 +21,8 @@ func TestTheHolderOfTheVIPGetsItsAPIServerLastAndHandsTheVIPOverFirst(t *testing
 	if err := json.Unmarshal([]byte(s.command("--kubernetes", "v1.36.3", "--dry-run", "-o", "json").out), &plan); err != nil {
 		t.Fatal(err)
 	}
-	notes := slices.DeleteFunc(plan.All(), func(f rollout.Finding) bool { return f.Code != rollout.CodeVIPMoves })
-	if len(notes) != 1 || notes[0].Node != holder || notes[0].Blocks != rollout.ScopeNote {
+	notes := slices.DeleteFunc(plan.All(), func(f finding.Finding) bool { return f.Code != finding.CodeVIPMoves })
+	if len(notes) != 1 || notes[0].Node != holder || notes[0].Blocks != finding.ScopeNote {
 		t.Errorf("%s holds the VIP, and the plan has these findings about it: %v", holder, notes)
 	}
 	r := s.command("--kubernetes", "v1.36.3", "--yes", "-o", "json")

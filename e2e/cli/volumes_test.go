@@ -10,7 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/health"
 )
@@ -52,7 +53,7 @@ func TestI16ARemovalNamesEveryDiskAndNeedsConsentForAUsersVolume(t *testing.T) {
 			t.Errorf("with install: %s, health says %+v, %v\n%s", install, report, err, r.err)
 		}
 
-		warns := slices.ContainsFunc(report.Removed, func(f health.Finding) bool { return f.Node == "node-02" })
+		warns := slices.ContainsFunc(report.Removed, func(f verdict.Finding) bool { return f.Node == "node-02" })
 		if warns != (install == "true") {
 			t.Errorf("with install: %s, health warns of %+v", install, report.Removed)
 		}
@@ -78,7 +79,7 @@ func TestI16AReinstallationLeavesNoOldSystemVolumeAndKeepsTheUsersOnOtherDisks(t
 	})
 	before := partitions(s.machine("node-02"))
 	named := []string{"--node", "node-02", "--reinstall", "node-02", "--no-drain"}
-	wantPlan(t, planned(t, s.Fleet, "prod", named...), install.ActionHold, install.CauseVolumes)
+	wantPlan(t, planned(t, s.Fleet, "prod", named...), api.ActionHold, api.CauseVolumes)
 
 	reinstall := slices.Concat(named, []string{"--wipe-volumes", "scratch"})
 	lost := planned(t, s.Fleet, "prod", reinstall...)["node-02"].Destroys
@@ -101,7 +102,7 @@ func TestI12ANodeThatCannotPullItsInstallerIsNotWiped(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}, Releases: []string{after}})
 	r, last := provisionCluster(t, s.Fleet, "prod", "--node", "node-02", "--reinstall", "node-02", "--no-drain")
-	if e := last["node-02"]; r.status != exitRefused || e.Cause != string(install.CauseInstaller) {
+	if e := last["node-02"]; r.status != exitRefused || e.Cause != string(api.CauseInstaller) {
 		t.Errorf("status %d, last event %+v", r.status, e)
 	}
 	s.wantHarmed()
@@ -135,7 +136,7 @@ func TestThePlanSaysWhenTheInstallDiskHoldsAnotherSystem(t *testing.T) {
 	r, _ := provisionCluster(t, f, "prod", "--until", "maintenance")
 	r.says(t, exitDone)
 	n := planned(t, f, "prod")["node-01"]
-	if n.Action != install.ActionConfigure || !slices.ContainsFunc(n.Destroys, func(lost string) bool { return strings.Contains(lost, "/dev/vda, with EFI") }) {
+	if n.Action != api.ActionConfigure || !slices.ContainsFunc(n.Destroys, func(lost string) bool { return strings.Contains(lost, "/dev/vda, with EFI") }) {
 		t.Errorf("node-01 is planned %s, and destroys %q", n.Action, n.Destroys)
 	}
 	r, _ = provisionCluster(t, f, "prod", "--until", "configured")
@@ -151,13 +152,13 @@ func TestI16AWipeNeedsConsentForVolumesThatAreLostWithTheSystemDisk(t *testing.T
 	}})
 	named := []string{"--node", "node-02", "--reinstall", "node-02", "--wipe-volumes"}
 	for _, one := range []string{"cache", "vault"} {
-		wantPlan(t, planned(t, s.Fleet, "prod", append(named, one)...), install.ActionHold, install.CauseVolumes)
+		wantPlan(t, planned(t, s.Fleet, "prod", append(named, one)...), api.ActionHold, api.CauseVolumes)
 		s.remove("node-02", "--yes", "--wipe-volumes", one).says(t, exitRefused, "--wipe-volumes cache,vault")
 	}
 	s.wantHarmed()
 
 	n := planned(t, s.Fleet, "prod", append(named, "cache,vault")...)["node-02"]
-	if n.Action != install.ActionInstall || len(n.Destroys) != 2 || !strings.Contains(n.Destroys[0], "cache") ||
+	if n.Action != api.ActionInstall || len(n.Destroys) != 2 || !strings.Contains(n.Destroys[0], "cache") ||
 		!strings.Contains(n.Destroys[1], "vault") || strings.Contains(n.Destroys[1], "escrowed") {
 		t.Errorf("node-02 is planned %s, and destroys %q; a volume with a key that needs no STATE survives", n.Action, n.Destroys)
 	}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // newWipeSite has a control plane and two workers. Each has Ceph on /dev/vdb, LVM on /dev/vdc and partitions on /dev/vdd.
@@ -53,7 +53,7 @@ func TestAWipeIsRefusedUntilItsPrintedCommandCleansCephAndLVM(t *testing.T) {
 	s.onNode("wipe", "node-02", "--disk", ceph, "--method", "zeroes", "--yes").says(t, exitRefused, "disk-in-use", "ceph-osd")
 	m.SetDiskUsers()
 
-	var plan web.WipePlan
+	var plan api.WipePlan
 	r := s.onNode("wipe", "node-02", "--disk", ceph, "--disk", lvm, "--dry-run", "-o", "json")
 	r.says(t, exitRefused)
 	if err := json.Unmarshal([]byte(r.out), &plan); err != nil || len(m.Harms()) > 0 {
@@ -79,7 +79,7 @@ func TestTalos114WipesLVMWithoutARebootPastASkippedCheckAndInMaintenanceMode(t *
 	m := s.machine("node-02")
 	const check = "upgrade: {checks: [{name: ceph, program: [\"false\"]}]}\n"
 	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "talosconfig:", check+"talosconfig:")
-	var plan web.WipePlan
+	var plan api.WipePlan
 	r := s.onNode("wipe", "node-02", "--disk", "vdc", "--dry-run", "-o", "json")
 	if err := json.Unmarshal([]byte(r.out), &plan); err != nil || len(plan.Refusals) != 1 || plan.Refusals[0].Code != "check-failed" {
 		t.Fatalf("plan %s%s: %v", r.out, r.err, err)

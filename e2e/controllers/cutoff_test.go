@@ -8,7 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/support/stopwatch"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // giveUpLimit is how soon a leader must report that it does not lead, after it has lost etcd for
@@ -29,7 +29,7 @@ func TestI6ALeaderThatIsCutOffFromTheStateGivesUp(t *testing.T) {
 			leader.start()
 			leader.awaitLead()
 			resume := m.pause(l)
-			run := leader.run(web.RunRequest{Cluster: "demo"})
+			run := leader.run(api.RunRequest{Cluster: "demo"})
 			l.state.await(m.name, m.at)
 			way.cut()
 			l.goesOnWithout(leader, other, resume, way.heal)
@@ -102,7 +102,7 @@ func TestTheRunGoesOnWhenEtcdIsBack(t *testing.T) {
 			l := newLab(t, m.machine())
 			one, two := l.pair()
 			resume := m.pause(l)
-			run := one.run(web.RunRequest{Cluster: "demo"})
+			run := one.run(api.RunRequest{Cluster: "demo"})
 			l.state.await(m.name, m.at)
 			back := time.After(outage)
 			l.etcd.Stop()

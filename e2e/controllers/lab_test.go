@@ -18,7 +18,7 @@ import (
 	"github.com/talos-provision/provision/e2e/loopback"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/support/storetest"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api/client"
 )
 
 // lab is a state in etcd with the machines of one site.
@@ -163,7 +163,7 @@ func (l *lab) controller(n int, changes map[string]any) *controller {
 	if err := os.WriteFile(c.config, written, 0o600); err != nil {
 		l.t.Fatal(err)
 	}
-	if c.admin, err = web.NewClient(web.Endpoint{Socket: filepath.Join(dir, "run.sock")}); err != nil {
+	if c.admin, err = client.New(client.Endpoint{Socket: filepath.Join(dir, "run.sock")}); err != nil {
 		l.t.Fatal(err)
 	}
 	l.t.Cleanup(func() {

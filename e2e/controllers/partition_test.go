@@ -12,7 +12,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/support/storetest"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // The machines' network, and this host's address in etcd's network.
@@ -48,7 +48,7 @@ func TestAPartitionedLeaderIsReplaced(t *testing.T) {
 			standby.start()
 			standby.awaitStandby()
 			resume := m.pause(l)
-			run := leader.run(web.RunRequest{Cluster: "demo"})
+			run := leader.run(api.RunRequest{Cluster: "demo"})
 			l.state.await(m.name, m.at)
 			way.cut()
 			l.awaitTakeover(standby)

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // A leader is stopped for so long that another controller takes over. When it continues, it must
@@ -23,7 +23,7 @@ func TestALeaderThatWakesUpLateDoesNothingMore(t *testing.T) {
 			l := newLab(t, m.machine())
 			leader, standby := l.pair()
 			resume := m.pause(l)
-			run := leader.run(web.RunRequest{Cluster: "demo"})
+			run := leader.run(api.RunRequest{Cluster: "demo"})
 			l.state.await(m.name, m.at)
 			leader.signal(syscall.SIGSTOP)
 			l.awaitTakeover(standby)
@@ -45,7 +45,7 @@ func TestALeaderThatWakesUpBesideAnotherLeavesItAlone(t *testing.T) {
 			l := newLab(t, m.machine())
 			leader, standby := l.pair()
 			resume := m.pause(l)
-			run := leader.run(web.RunRequest{Cluster: "demo"})
+			run := leader.run(api.RunRequest{Cluster: "demo"})
 			l.state.await(m.name, m.at)
 			leader.signal(syscall.SIGSTOP)
 			l.awaitTakeover(standby)
@@ -81,7 +81,7 @@ func TestALeaderThatWakesUpWithinAnOrderToABMCDoesNotGiveIt(t *testing.T) {
 			close(stopped)
 		}),
 	})
-	run := leader.run(web.RunRequest{Cluster: "demo"})
+	run := leader.run(api.RunRequest{Cluster: "demo"})
 	<-stopped
 	l.awaitTakeover(standby)
 	l.state.awaitFinished(run)

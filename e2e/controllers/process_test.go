@@ -13,7 +13,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/internal/undertest"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 )
 
 // patience is the maximum wait on a busy machine.
@@ -26,7 +27,7 @@ type controller struct {
 	name   string
 	config string
 	local  string
-	admin  *web.Client
+	admin  *client.Client
 	// prefix is put before the command, for example to enter a namespace.
 	prefix []string
 
@@ -155,7 +156,7 @@ func (c *controller) awaitStandby() {
 }
 
 // run plans and starts a run of a cluster, and returns its name.
-func (c *controller) run(request web.RunRequest) string {
+func (c *controller) run(request api.RunRequest) string {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 	defer cancel()

@@ -16,8 +16,8 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/internal/undertest"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Two sites share a state and an inventory. Each installs its own nodes, in runs of one cluster at
@@ -40,7 +40,7 @@ func TestEachSiteInstallsItsOwnNodes(t *testing.T) {
 	}
 
 	resume := a.fleet.PausePOST()
-	ofA, ofB := atA.run(web.RunRequest{Cluster: "demo"}), atB.run(web.RunRequest{Cluster: "demo"})
+	ofA, ofB := atA.run(api.RunRequest{Cluster: "demo"}), atB.run(api.RunRequest{Cluster: "demo"})
 	resume()
 	a.state.awaitFinished(ofA, ofB)
 	runs, err := a.state.store().Runs()

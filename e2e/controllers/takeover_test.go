@@ -8,8 +8,8 @@ import (
 	"github.com/talos-provision/provision/e2e/firmware"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/support/stopwatch"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // takeoverLimit is how soon the other controller must lead after the leader is gone.
@@ -93,7 +93,7 @@ func TestI8AnotherControllerGoesOnAfterTheLeaderIsKilled(t *testing.T) {
 			l := newLab(t, m.machine())
 			leader, standby := l.pair()
 			resume := m.pause(l)
-			run := leader.run(web.RunRequest{Cluster: "demo"})
+			run := leader.run(api.RunRequest{Cluster: "demo"})
 			l.state.await(m.name, m.at)
 			leader.kill()
 			l.awaitTakeover(standby)

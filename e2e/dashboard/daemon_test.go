@@ -17,7 +17,8 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/loopback"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 )
 
 // The tokens of the daemons of these tests.
@@ -28,7 +29,7 @@ const (
 
 // daemon is a `provision serve` process for an emulated fleet.
 type daemon struct {
-	*web.Client
+	*client.Client
 	t       *testing.T
 	fleet   *fleet.Fleet
 	url     string // of its dashboard
@@ -63,7 +64,7 @@ func startDaemon(t *testing.T, build func(name string) (string, error), config f
 	}
 	d := &daemon{t: t, fleet: f, program: program, url: "http://" + net.JoinHostPort(host, "9090")}
 	d.configure(host)
-	if d.Client, err = web.NewClient(web.Endpoint{Socket: filepath.Join(config.Dir, "state", "run.sock")}); err != nil {
+	if d.Client, err = client.New(client.Endpoint{Socket: filepath.Join(config.Dir, "state", "run.sock")}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(d.Close)
@@ -143,9 +144,9 @@ func (d *daemon) stop() {
 }
 
 // begin starts a run of a cluster.
-func (d *daemon) begin(cluster string) web.RunInfo {
+func (d *daemon) begin(cluster string) api.RunInfo {
 	d.t.Helper()
-	r := web.RunRequest{Cluster: cluster}
+	r := api.RunRequest{Cluster: cluster}
 	answer, err := d.Plan(d.t.Context(), r)
 	if err != nil {
 		d.t.Fatal(err)

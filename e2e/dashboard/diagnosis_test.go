@@ -7,24 +7,23 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/status/diagnosis"
-	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
 )
 
 // ailments has the health of a worker for each cause that one node can have.
-var ailments = []web.NodeHealth{
+var ailments = []api.NodeHealth{
 	{Reason: "PoweredOff", Power: "Off"},
-	{Reason: "NoAnswer", Power: "On", Machine: diagnosis.MachineFacts{Swapped: "serial is S2, not S1"}},
-	{Reason: "NoAnswer", Power: "On", Machine: diagnosis.MachineFacts{Starting: true}},
-	{Reason: "NoAnswer", Power: "On", Machine: diagnosis.MachineFacts{Fallback: "v1.13.9"}},
+	{Reason: "NoAnswer", Power: "On", Machine: api.MachineFacts{Swapped: "serial is S2, not S1"}},
+	{Reason: "NoAnswer", Power: "On", Machine: api.MachineFacts{Starting: true}},
+	{Reason: "NoAnswer", Power: "On", Machine: api.MachineFacts{Fallback: "v1.13.9"}},
 	{Reason: "NoAnswer", Detail: "its BMC did not report the power state: connection refused"},
 	{Reason: "NoAnswer", Power: "On"},
-	{Reason: "NoAnswer", Power: "On", Machine: diagnosis.MachineFacts{Heartbeat: true}},
+	{Reason: "NoAnswer", Power: "On", Machine: api.MachineFacts{Heartbeat: true}},
 	{Reason: "StaleEtcdData", Message: "it has stale etcd data"},
-	{Reason: "PoweredOff", Power: "Off", Machine: diagnosis.MachineFacts{WipedBy: "r1"}},
+	{Reason: "PoweredOff", Power: "Off", Machine: api.MachineFacts{WipedBy: "r1"}},
 	{Reason: "MaintenanceMode"},
 	{Reason: "WrongMachine", Detail: "uuid is 2, not 1"},
 	{Reason: "NoAnswer", Held: true},
@@ -34,14 +33,14 @@ var ailments = []web.NodeHealth{
 func describeBadDay() dashboardtest.Data {
 	var d dashboardtest.Data
 
-	health := web.ClusterHealth{Cluster: "prod", Status: web.ClusterUnhealthy, Quorum: diagnosis.QuorumHeld, Checked: moment}
-	missing := web.Obstacle{Code: "image-not-found", Text: "an image cannot be pulled: node-[01-03]: error pulling image: not found"}
-	d.Verdicts = []web.ClusterHealth{health}
-	d.Upgrades = []web.UpgradeInfo{{Cluster: "prod", Target: "v1.14.4", Waits: "a retry", Blocked: missing.Text, Obstacles: []web.Obstacle{missing}}}
+	health := api.ClusterHealth{Cluster: "prod", Status: api.ClusterUnhealthy, Quorum: api.QuorumHeld, Checked: moment}
+	missing := api.Obstacle{Code: "image-not-found", Text: "an image cannot be pulled: node-[01-03]: error pulling image: not found"}
+	d.Verdicts = []api.ClusterHealth{health}
+	d.Upgrades = []api.UpgradeInfo{{Cluster: "prod", Target: "v1.14.4", Waits: "a retry", Blocked: missing.Text, Obstacles: []api.Obstacle{missing}}}
 
 	for i := range 3 + len(ailments) {
 		name := fmt.Sprintf("node-%02d", i+1)
-		h := web.NodeHealth{Status: lifecycle.Healthy, Role: "controlplane"}
+		h := api.NodeHealth{Status: lifecycle.Healthy, Role: "controlplane"}
 
 		if i >= 3 {
 			h = ailments[i-3]
@@ -55,8 +54,8 @@ func describeBadDay() dashboardtest.Data {
 
 		h.Member = true
 		h.Checked = moment.Add(-4 * time.Second)
-		d.Fleet = append(d.Fleet, web.InventoryNode{Cluster: "prod", Node: name, Install: true})
-		d.Statuses = append(d.Statuses, web.NodeStatus{Cluster: "prod", Node: name, Health: h})
+		d.Fleet = append(d.Fleet, api.InventoryNode{Cluster: "prod", Node: name, Install: true})
+		d.Statuses = append(d.Statuses, api.NodeStatus{Cluster: "prod", Node: name, Health: h})
 	}
 
 	return d

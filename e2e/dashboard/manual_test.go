@@ -9,7 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/programs"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // A real daemon installs twelve emulated machines, and then one of them loses its power.
@@ -41,7 +41,7 @@ func TestTheManualsPicturesComeFromARealDaemon(t *testing.T) {
 // awaitReadyClusters waits until every cluster is installed, probed and compared with the inventory.
 func (d *daemon) awaitReadyClusters() {
 	d.t.Helper()
-	isUnready := func(c web.Condition) bool { return c.Status != web.ConditionReady }
+	isUnready := func(c api.Condition) bool { return c.Status != api.ConditionReady }
 	for began := time.Now(); ; time.Sleep(time.Second) {
 		all, err := d.Conditions(d.t.Context(), "")
 		if len(all) > 0 && !slices.ContainsFunc(all, isUnready) {

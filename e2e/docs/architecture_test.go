@@ -7,7 +7,6 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,9 +15,6 @@ import (
 )
 
 const architecture = "docs/contributing/architecture.md"
-
-// notYetDown are the packages that are still imported from below.
-var notYetDown = []string{"provisioner/web", "provisioner/daemon/host", "provisioner/job/rollout", "provisioner/safety/guard", "cmd/provision/settings"}
 
 // floors has the floor of each folder of the program.
 type floors map[string]int
@@ -95,7 +91,7 @@ func TestAPackageImportsOnlyItsOwnFolderAndLowerFloors(t *testing.T) {
 
 		for _, imported := range pkg.Imports {
 			imported, isOurs := strings.CutPrefix(imported, "github.com/talos-provision/provision/")
-			if isOurs && !table.mayImport(dir, imported) && !slices.Contains(notYetDown, imported) {
+			if isOurs && !table.mayImport(dir, imported) {
 				t.Errorf("%s imports %s, which is not below it in %s", dir, imported, architecture)
 			}
 		}

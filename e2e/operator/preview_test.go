@@ -3,8 +3,7 @@ package operator_test
 import (
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/job/install"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // preview is a plan, and the machines at its time. Until the next event or command, the daemon is bound by it.
@@ -21,12 +20,12 @@ func (j *judge) openPreview(plan *printedPlan) {
 
 // openResumption skips a `resume` that continues a job, which has a plan of its own.
 func (j *judge) openResumption(plan *printedPlan) {
-	if plan != nil && !plan.Condition.Has(web.BlockerRolloutFailed, web.BlockerRolloutStopped, web.BlockerInstallStopped, web.BlockerRemoval) {
+	if plan != nil && !plan.Condition.Has(api.BlockerRolloutFailed, api.BlockerRolloutStopped, api.BlockerInstallStopped, api.BlockerRemoval) {
 		j.openPreview(plan)
 	}
 }
 
-var installingActions = []install.Action{install.ActionInstall, install.ActionConfigure, install.ActionResume, install.ActionFollow}
+var installingActions = []api.Action{api.ActionInstall, api.ActionConfigure, api.ActionResume, api.ActionFollow}
 
 // closePreview reports what the daemon has done beyond the plan.
 func (j *judge) closePreview() {
@@ -58,8 +57,8 @@ func (j *judge) closePreview() {
 
 // checkRollout judges the change of a node. Other work of the plan may have removed what blocked its rollout.
 func (j *judge) checkRollout(plan *printedPlan, kind, node string) {
-	i := slices.IndexFunc(plan.Rollouts, func(r web.Rollout) bool {
-		return r.Kind == kind && slices.ContainsFunc(r.Nodes, func(n web.RolloutNode) bool { return n.Node == node })
+	i := slices.IndexFunc(plan.Rollouts, func(r api.Rollout) bool {
+		return r.Kind == kind && slices.ContainsFunc(r.Nodes, func(n api.RolloutNode) bool { return n.Node == node })
 	})
 
 	switch {
@@ -70,13 +69,13 @@ func (j *judge) checkRollout(plan *printedPlan, kind, node string) {
 	}
 }
 
-func isBlocked(r web.Rollout) bool {
-	return slices.ContainsFunc(r.Findings, func(o web.Obstacle) bool { return !o.LeavesOut })
+func isBlocked(r api.Rollout) bool {
+	return slices.ContainsFunc(r.Findings, func(o api.Obstacle) bool { return !o.LeavesOut })
 }
 
 // hasWork reports whether the plan has an installation, or a rollout that it does not call blocked.
 func (p *printedPlan) hasWork() bool {
-	return p.Count(installingActions...) > 0 || slices.ContainsFunc(p.Rollouts, func(r web.Rollout) bool { return !isBlocked(r) })
+	return p.Count(installingActions...) > 0 || slices.ContainsFunc(p.Rollouts, func(r api.Rollout) bool { return !isBlocked(r) })
 }
 
 // checkIdleDaemon reports work in the plan that the daemon does not do, although nothing says that it waits or needs the operator.
@@ -99,7 +98,7 @@ func leavesWorkToDaemon(plan *printedPlan) bool {
 		return false
 	}
 
-	isPromised := slices.ContainsFunc(plan.Condition.Work, func(w web.NodeWork) bool { return w.By == web.ByDaemon })
+	isPromised := slices.ContainsFunc(plan.Condition.Work, func(w api.NodeWork) bool { return w.By == api.ByDaemon })
 	isUnexplained := plan.hasWork() && len(plan.Condition.Blockers) == 0
 
 	return isPromised || isUnexplained

@@ -10,7 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/internal/undertest"
 	"github.com/talos-provision/provision/e2e/support/clitest"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api/client"
 )
 
 // process is a line that the operator has pasted into a shell in their clone.
@@ -153,7 +153,7 @@ func (w *world) startDaemon() {
 	}
 
 	if w.api == nil {
-		api, err := web.NewClient(web.Endpoint{Socket: w.repo.path("state/run.sock")})
+		api, err := client.New(client.Endpoint{Socket: w.repo.path("state/run.sock")})
 		if err != nil {
 			w.t.Fatal(err)
 		}

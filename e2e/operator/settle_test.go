@@ -14,9 +14,9 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 const (
@@ -86,16 +86,16 @@ func (w *world) readActivity() (a activity) {
 	rollouts, errRollouts := w.api.Upgrades(ctx)
 
 	isSilent := errJobs != nil || errConditions != nil || errHealths != nil || errRollouts != nil
-	isActive := slices.ContainsFunc(jobs, func(j web.Job) bool { return j.Active })
-	isRolling := slices.ContainsFunc(rollouts, func(u web.UpgradeInfo) bool { return u.Active })
+	isActive := slices.ContainsFunc(jobs, func(j api.Job) bool { return j.Active })
+	isRolling := slices.ContainsFunc(rollouts, func(u api.UpgradeInfo) bool { return u.Active })
 	a.works = isSilent || isActive || isRolling
 
 	for i, c := range conditions {
 		a.gist += fmt.Sprint(len(jobs), c.Status, c.Next, len(c.Blockers))
 
-		isHealthy := i < len(healths) && healths[i].Status == web.ClusterHealthy
+		isHealthy := i < len(healths) && healths[i].Status == api.ClusterHealthy
 		isCutShort := i < len(healths) && slices.ContainsFunc(healths[i].Findings, isIncompleteProbe)
-		isComparing := c.Status == web.ConditionUnknown && (isHealthy || isCutShort)
+		isComparing := c.Status == api.ConditionUnknown && (isHealthy || isCutShort)
 		a.intends = a.intends || c.Running != "" || isComparing
 	}
 
@@ -118,7 +118,7 @@ func (w *world) awaitsComparison() bool {
 		return true
 	}
 
-	return slices.ContainsFunc(statuses, func(s web.NodeStatus) bool {
+	return slices.ContainsFunc(statuses, func(s api.NodeStatus) bool {
 		isOutdated := !s.Sync.Checked.IsZero() && s.Sync.Checked.Before(info.Loaded)
 
 		return isOutdated && s.Health.Status == lifecycle.Healthy
@@ -126,7 +126,7 @@ func (w *world) awaitsComparison() bool {
 }
 
 // isIncompleteProbe is true for a probe that a busy host has not finished in its time. The next one may.
-func isIncompleteProbe(f web.HealthIssue) bool { return f.Code == string(verdict.Incomplete) }
+func isIncompleteProbe(f api.HealthIssue) bool { return f.Code == string(verdict.Incomplete) }
 
 // settle waits until the machines, the daemon and the operator's own commands are at rest, or a job has reached the pause.
 func (w *world) settle() {

@@ -12,8 +12,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/job/install"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // views are the screens of the operator at one moment. Each is only read if it is needed.
@@ -81,9 +80,9 @@ func (v *views) passHealth() bool {
 
 // printedPlan has fields of `provision plan -o json`.
 type printedPlan struct {
-	install.Plan
-	Condition web.Condition
-	Rollouts  []web.Rollout
+	api.Plan
+	Condition api.Condition
+	Rollouts  []api.Rollout
 	Summary   string
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/talos-provision/provision/e2e/loopback"
 	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api/client"
 )
 
 const (
@@ -35,7 +35,7 @@ type world struct {
 	home string
 
 	daemon *process // nil unless one runs
-	api    *web.Client
+	api    *client.Client
 	pause  pause
 	// isSettled means that nothing has been done since the fleet and the daemon came to rest.
 	isSettled bool

@@ -6,14 +6,14 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // AbandonJob gives up an open job that is not running. It touches no machine, and lifts no suspension.
-func (d *Daemon) AbandonJob(ctx context.Context, cluster, id string) (abandoned web.AbandonedJob, err error) {
+func (d *Daemon) AbandonJob(ctx context.Context, cluster, id string) (abandoned api.AbandonedJob, err error) {
 	if j := d.jobs.findJob(id); j != nil && j.active() {
 		return abandoned, j.busy()
 	}
@@ -23,15 +23,15 @@ func (d *Daemon) AbandonJob(ctx context.Context, cluster, id string) (abandoned 
 	}
 	i := slices.IndexFunc(c.Open, func(j record.OpenJob) bool { return j.Run == id })
 	if i < 0 {
-		return abandoned, web.NotFound("%s has no stopped job %s: %s shows the open ones", cluster, id, advice.Status.Of(cluster).Inline())
+		return abandoned, api.NotFound("%s has no stopped job %s: %s shows the open ones", cluster, id, advice.Status.Of(cluster).Inline())
 	}
 	abandoned.OpenJob = showOpenJob(c.Open[i])
 	switch {
 	case run.ID == id && run.unfinished():
-		abandoned.Rollout = &web.UpgradeInfo{}
+		abandoned.Rollout = &api.UpgradeInfo{}
 		*abandoned.Rollout, err = d.AbandonUpgrade(ctx, cluster)
 	case c.Restore != nil && c.Restore.Run == id:
-		abandoned.Restore = &web.RestoreInfo{}
+		abandoned.Restore = &api.RestoreInfo{}
 		*abandoned.Restore, err = d.AbandonRestore(ctx, cluster)
 		return abandoned, err
 	}
@@ -67,7 +67,7 @@ func (d *Daemon) giveUpOrder(ctx context.Context, cluster string, j record.OpenJ
 	if err := d.open.closeJobs(cluster, func(other record.OpenJob) bool { return other.Run == j.Run }); err != nil {
 		return err
 	}
-	d.events.announce(cluster, j.Run, lifecycle.Held, kinds.NameJob(j.Kind, j.Run, j.Nodes)+" was given up by "+cmp.Or(web.Caller(ctx), "an operator"), nil)
+	d.events.announce(cluster, j.Run, lifecycle.Held, kinds.NameJob(j.Kind, j.Run, j.Nodes)+" was given up by "+cmp.Or(api.Caller(ctx), "an operator"), nil)
 	d.comparisons.compareSoon(cluster)
 	return nil
 }
@@ -82,6 +82,6 @@ func (d *Daemon) endOwedHooks(cluster string) error {
 }
 
 // AbandonJob is that of Daemon, in the name of the user.
-func (o *Own) AbandonJob(ctx context.Context, cluster, id string) (web.AbandonedJob, error) {
-	return o.Daemon.AbandonJob(web.OnBehalfOf(ctx, o.user), cluster, id)
+func (o *Own) AbandonJob(ctx context.Context, cluster, id string) (api.AbandonedJob, error) {
+	return o.Daemon.AbandonJob(api.OnBehalfOf(ctx, o.user), cluster, id)
 }

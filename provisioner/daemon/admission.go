@@ -6,8 +6,8 @@ import (
 	"errors"
 
 	"github.com/talos-provision/provision/internal/memo/dialonce"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 // jobRunner admits, starts and stops the jobs of every kind.
@@ -60,28 +60,28 @@ func (jr *jobRunner) submit(ctx context.Context, digest string, build func(runni
 }
 
 func errPlanChanged() error {
-	return &web.Error{Code: web.CodePlanChanged, Message: "the plan has changed since it was confirmed; nothing was touched", Hint: "review the plan again"}
+	return &api.Error{Code: api.CodePlanChanged, Message: "the plan has changed since it was confirmed; nothing was touched", Hint: "review the plan again"}
 }
 
 func errNoDigest() error {
-	return web.Invalid(errors.New("the request has no digest"), "request a plan first, and send its digest")
+	return api.Invalid(errors.New("the request has no digest"), "request a plan first, and send its digest")
 }
 
 // errRefusedSince returns the answer to a confirmed request whose plan has refusals now, or nil.
-func errRefusedSince(refusals []web.Obstacle) error {
+func errRefusedSince(refusals []api.Obstacle) error {
 	if len(refusals) == 0 {
 		return nil
 	}
-	return &web.Error{Code: web.CodePlanChanged, Message: "refused, and nothing was touched: " + refusals[0].Text, Hint: refusals[0].Hint}
+	return &api.Error{Code: api.CodePlanChanged, Message: "refused, and nothing was touched: " + refusals[0].Text, Hint: refusals[0].Hint}
 }
 
-func busyObstacle(busy *web.Error) web.Obstacle {
-	return web.Obstacle{Code: string(rollout.CodeBusy), Text: busy.Message, Hint: busy.Hint}
+func busyObstacle(busy *api.Error) api.Obstacle {
+	return api.Obstacle{Code: string(finding.CodeBusy), Text: busy.Message, Hint: busy.Hint}
 }
 
 // preview plans an operation for an operator. busy is the answer that submit would give because of another job, or nil.
 // A command that is going to submit the job is refused here already if another state manages the cluster.
-func (jr *jobRunner) preview(ctx context.Context, cluster string, op operation) (busy *web.Error, err error) {
+func (jr *jobRunner) preview(ctx context.Context, cluster string, op operation) (busy *api.Error, err error) {
 	jr.leases.lookUpControllers(cluster) // beside the plan, so that a cluster that is down costs no time of its own
 	ctx = dialonce.Remember(ctx)
 	j := &job{op: op}
@@ -95,8 +95,8 @@ func (jr *jobRunner) preview(ctx context.Context, cluster string, op operation) 
 }
 
 // busy describes the job to an operator who wants to start another one.
-func (j *job) busy() *web.Error {
-	return web.BusyWith(web.Busy{Run: j.past.ID, Cluster: j.past.Cluster, Nodes: j.nodes, Kind: j.past.What()})
+func (j *job) busy() *api.Error {
+	return api.BusyWith(api.Busy{Run: j.past.ID, Cluster: j.past.Cluster, Nodes: j.nodes, Kind: j.past.What()})
 }
 
 // register adds a job, unless the leadership has ended or another job conflicts.

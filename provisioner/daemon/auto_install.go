@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/backlog"
@@ -184,7 +185,7 @@ func (in *installer) isRequested(marks map[string]string, m machines.Found, n in
 		return m.Installed() == ""
 	}
 	record, found, err := in.opts.Store.Node(m.Cluster, m.Node)
-	return err == nil && found && install.State(record.State) == install.Failed && m.Installed() == ""
+	return err == nil && found && lifecycle.State(record.State) == lifecycle.Failed && m.Installed() == ""
 }
 
 // install starts a run that no person requested.

@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/status/backlog"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file collects the facts from which package backlog decides about installations.
@@ -56,14 +56,14 @@ func describeNode(n inventory.Node, m machines.Found, isRequested bool) backlog.
 
 // nonMembers are the nodes with install: true that the last probe has not found as members.
 type nonMembers struct {
-	healths map[string]web.NodeHealth // by the node's ID
+	healths map[string]api.NodeHealth // by the node's ID
 	// hasMembers is true for each cluster with a healthy node.
 	hasMembers map[string]bool
 }
 
 func (d *Daemon) findNonMembers(l *leading, nodes []inventory.Node) nonMembers {
 	settings := d.settings.get()
-	found := nonMembers{healths: map[string]web.NodeHealth{}, hasMembers: map[string]bool{}}
+	found := nonMembers{healths: map[string]api.NodeHealth{}, hasMembers: map[string]bool{}}
 
 	for _, n := range nodes {
 		health := d.prober.healthOf(l, settings, n, false)
@@ -140,8 +140,8 @@ func (d *Daemon) readBacklogs() (map[string]backlog.Cluster, error) {
 
 // judgePresence is for a node that the last probe has not found as a member. One that has never responded only counts as
 // absent beside members that work, because the whole cluster may be off (I14).
-func judgePresence(m machines.Found, health web.NodeHealth, hasMembers bool) backlog.Presence {
-	isProbed := health.Reason != web.ReasonNotProbed
+func judgePresence(m machines.Found, health api.NodeHealth, hasMembers bool) backlog.Presence {
+	isProbed := health.Reason != api.ReasonNotProbed
 
 	switch {
 	case m.InstalledInCluster(): // since the probe
@@ -154,7 +154,7 @@ func judgePresence(m machines.Found, health web.NodeHealth, hasMembers bool) bac
 }
 
 // retryIfCleared ends the pause of a request when a comparison finds none of the obstacles that it waits for.
-func (q *rolloutQueue) retryIfCleared(c web.Comparison) {
+func (q *rolloutQueue) retryIfCleared(c api.Comparison) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
@@ -165,7 +165,7 @@ func (q *rolloutQueue) retryIfCleared(c web.Comparison) {
 
 	for _, needed := range c.Rollouts {
 		for _, found := range needed.Findings {
-			if slices.ContainsFunc(r.obstacles, func(o web.Obstacle) bool { return o.Code == found.Code }) {
+			if slices.ContainsFunc(r.obstacles, func(o api.Obstacle) bool { return o.Code == found.Code }) {
 				return
 			}
 		}

@@ -15,10 +15,10 @@ import (
 	"github.com/talos-provision/provision/internal/fault"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/backup"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // parallelBackups limits the memory and the bandwidth when many clusters are due at once.
@@ -112,7 +112,7 @@ func (bk *backupKeeper) newSchedule(name string, interval time.Duration, slots *
 			}
 			// No own snapshot will follow by itself, so the metrics keep the one that a restore would use.
 			unknown, err := withBackups(ctx, bk, name, (*cluster.Backups).List)
-			if i := slices.IndexFunc(unknown, func(s web.Snapshot) bool { return s.Encrypted }); i >= 0 {
+			if i := slices.IndexFunc(unknown, func(s api.Snapshot) bool { return s.Encrypted }); i >= 0 {
 				newest = unknown[i].Taken
 			}
 			return newest, err
@@ -157,12 +157,12 @@ type installingError struct{ error }
 
 func (installingError) Is(target error) bool { return target == backup.ErrNoCluster }
 
-// BackupStatuses implements web.Controller.
-func (d *Daemon) BackupStatuses(context.Context) ([]web.BackupStatus, error) {
+// BackupStatuses implements api.Controller.
+func (d *Daemon) BackupStatuses(context.Context) ([]api.BackupStatus, error) {
 	return d.backups.backupStatuses(), nil
 }
 
-func (bk *backupKeeper) backupStatuses() (all []web.BackupStatus) {
+func (bk *backupKeeper) backupStatuses() (all []api.BackupStatus) {
 	l, err := bk.leadership.leader()
 	if err != nil {
 		return nil
@@ -173,7 +173,7 @@ func (bk *backupKeeper) backupStatuses() (all []web.BackupStatus) {
 		if s.Newest.IsZero() && s.Err == nil {
 			continue // it is not installed, or its first snapshot is under way
 		}
-		status := web.BackupStatus{
+		status := api.BackupStatus{
 			Cluster: name, Newest: s.Newest, IntervalSeconds: interval.Seconds(), Error: fault.Text(s.Err), FailingSince: s.FailingSince,
 			Overdue: interval > 0 && !s.Newest.IsZero() && time.Since(s.Newest) > 2*interval,
 		}
@@ -202,7 +202,7 @@ func (m backupMetrics) describe(to chan<- *prometheus.Desc) {
 	to <- m.failing
 }
 
-func (m backupMetrics) collect(all []web.BackupStatus, gauge setGauge) {
+func (m backupMetrics) collect(all []api.BackupStatus, gauge setGauge) {
 	for _, s := range all {
 		gauge(m.newest, float64(max(s.Newest.Unix(), 0)), s.Cluster)
 		gauge(m.interval, s.IntervalSeconds, s.Cluster)

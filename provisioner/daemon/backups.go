@@ -11,9 +11,9 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // backupKeeper takes the etcd snapshots, on request and on a schedule.
@@ -40,47 +40,47 @@ func withBackups[T any](ctx context.Context, bk *backupKeeper, name string, use 
 func withCluster[T any](ctx context.Context, bk *backupKeeper, name string, use func(context.Context, source.Generation) (T, error)) (none T, _ error) {
 	g := bk.inventory.newestGeneration()
 	if g.Tree == nil || !slices.ContainsFunc(g.Tree.Nodes, func(n inventory.Node) bool { return n.Cluster == name }) {
-		return none, web.NotFound("the inventory has no cluster %s", name)
+		return none, api.NotFound("the inventory has no cluster %s", name)
 	}
 	defer g.Pin()()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	value, err := use(ctx, g)
-	if _, classified := errors.AsType[*web.Error](err); err != nil && !classified && ctx.Err() == nil {
-		err = web.Unavailable(err, "") // the storage or the cluster has failed, not the daemon
+	if _, classified := errors.AsType[*api.Error](err); err != nil && !classified && ctx.Err() == nil {
+		err = api.Unavailable(err, "") // the storage or the cluster has failed, not the daemon
 	}
 	return value, err
 }
 
-// Snapshots implements web.Controller.
-func (d *Daemon) Snapshots(ctx context.Context, name string) ([]web.Snapshot, error) {
+// Snapshots implements api.Controller.
+func (d *Daemon) Snapshots(ctx context.Context, name string) ([]api.Snapshot, error) {
 	return withBackups(ctx, d.backups, name, (*cluster.Backups).List)
 }
 
-// VerifySnapshot implements web.Controller.
-func (d *Daemon) VerifySnapshot(ctx context.Context, name string, r web.VerifyRequest) (web.VerifiedSnapshot, error) {
+// VerifySnapshot implements api.Controller.
+func (d *Daemon) VerifySnapshot(ctx context.Context, name string, r api.VerifyRequest) (api.VerifiedSnapshot, error) {
 	if filepath.IsAbs(r.Name) {
-		return withCluster(ctx, d.backups, name, func(ctx context.Context, g source.Generation) (web.VerifiedSnapshot, error) {
+		return withCluster(ctx, d.backups, name, func(ctx context.Context, g source.Generation) (api.VerifiedSnapshot, error) {
 			return d.host.VerifySnapshotFile(ctx, name, g, r)
 		})
 	}
-	return withBackups(ctx, d.backups, name, func(b *cluster.Backups, ctx context.Context) (web.VerifiedSnapshot, error) { return b.Verify(ctx, r) })
+	return withBackups(ctx, d.backups, name, func(b *cluster.Backups, ctx context.Context) (api.VerifiedSnapshot, error) { return b.Verify(ctx, r) })
 }
 
-// TakeSnapshot implements web.Controller.
-func (d *Daemon) TakeSnapshot(ctx context.Context, name string) (web.TakenSnapshot, error) {
+// TakeSnapshot implements api.Controller.
+func (d *Daemon) TakeSnapshot(ctx context.Context, name string) (api.TakenSnapshot, error) {
 	return d.backups.takeSnapshot(ctx, name, (*cluster.Backups).Take)
 }
 
-// TakeSnapshotWithoutQuorum implements web.Controller.
-func (d *Daemon) TakeSnapshotWithoutQuorum(ctx context.Context, name string) (web.TakenSnapshot, error) {
+// TakeSnapshotWithoutQuorum implements api.Controller.
+func (d *Daemon) TakeSnapshotWithoutQuorum(ctx context.Context, name string) (api.TakenSnapshot, error) {
 	return d.backups.takeSnapshot(ctx, name, (*cluster.Backups).TakeWithoutQuorum)
 }
 
-func (bk *backupKeeper) takeSnapshot(ctx context.Context, name string, take func(*cluster.Backups, context.Context) (web.TakenSnapshot, error)) (web.TakenSnapshot, error) {
+func (bk *backupKeeper) takeSnapshot(ctx context.Context, name string, take func(*cluster.Backups, context.Context) (api.TakenSnapshot, error)) (api.TakenSnapshot, error) {
 	l, err := bk.leadership.leader()
 	if err != nil {
-		return web.TakenSnapshot{}, err
+		return api.TakenSnapshot{}, err
 	}
 	schedule := l.backups.of(name) // another cluster may have the name when the snapshot is stored
 	taken, err := withBackups(ctx, bk, name, take)

@@ -4,14 +4,14 @@ import (
 	"context"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
-// ClusterHealths implements web.Controller.
-func (d *Daemon) ClusterHealths(_ context.Context, cluster string) ([]web.ClusterHealth, error) {
+// ClusterHealths implements api.Controller.
+func (d *Daemon) ClusterHealths(_ context.Context, cluster string) ([]api.ClusterHealth, error) {
 	settings := d.settings.get()
 	l, _ := d.leadership.leader()
-	all := []web.ClusterHealth{}
+	all := []api.ClusterHealth{}
 	last, _ := lastSweep(l, settings)
 	if last == nil || len(last.clusters) == 0 {
 		return all, nil
@@ -25,10 +25,10 @@ func (d *Daemon) ClusterHealths(_ context.Context, cluster string) ([]web.Cluste
 		case cluster != "" && h.Cluster != cluster:
 			continue
 		case last.stale(settings):
-			why := web.HealthIssue{Code: "stale", Status: web.ClusterUnknown, Text: staleText, Hint: staleHint}
-			h = web.ClusterHealth{Cluster: h.Cluster, Status: web.ClusterUnknown, Checked: h.Checked, Findings: []web.HealthIssue{why}}
-		case h.Status == web.ClusterHealthy && busy[h.Cluster]: // the job may be younger than the sweep
-			h.Status = web.ClusterProgressing
+			why := api.HealthIssue{Code: "stale", Status: api.ClusterUnknown, Text: staleText, Hint: staleHint}
+			h = api.ClusterHealth{Cluster: h.Cluster, Status: api.ClusterUnknown, Checked: h.Checked, Findings: []api.HealthIssue{why}}
+		case h.Status == api.ClusterHealthy && busy[h.Cluster]: // the job may be younger than the sweep
+			h.Status = api.ClusterProgressing
 		}
 		all = append(all, h)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func outdate(d *Daemon) { d.leadership.leading.swept.Load().at = time.Now().Add(-91 * time.Second) }
@@ -34,7 +34,7 @@ func TestOnlyACurrentVerdictOnAClusterIsShown(t *testing.T) {
 		"leading again":        {func(d *Daemon) { d.leadership.leading = &leading{} }, "", ""},
 		"probes disabled":      {func(d *Daemon) { d.settings.value.ProbeInterval = 0 }, "", ""},
 		"a job has begun":      {work, "", "Progressing with 2 sizes"},
-		"a job hides no fault": {func(d *Daemon) { work(d); d.leadership.leading.swept.Load().clusters[0].Status = web.ClusterUnhealthy }, "", "Unhealthy with 2 sizes"},
+		"a job hides no fault": {func(d *Daemon) { work(d); d.leadership.leading.swept.Load().clusters[0].Status = api.ClusterUnhealthy }, "", "Unhealthy with 2 sizes"},
 	} {
 		d := watching(t)
 		c.change(d)

@@ -6,24 +6,24 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // commitPlanTimeout limits the plan of a commit, including its wait for the plans of others.
 const commitPlanTimeout = 5 * time.Minute
 
 // PlanCommit says what the head of a branch of the daemon's remote would change in a cluster. It stores nothing.
-func (d *Daemon) PlanCommit(ctx context.Context, cluster, commit string) (plan web.CommitPlan, err error) {
+func (d *Daemon) PlanCommit(ctx context.Context, cluster, commit string) (plan api.CommitPlan, err error) {
 	settings := d.settings.get()
 	src := d.inventory.currentSource()
 	if !settings.PlanCommits {
-		return plan, web.Invalid(errors.New("this daemon does not plan unmerged commits"), "set serve.git.planCommits in its settings, and restart it")
+		return plan, api.Invalid(errors.New("this daemon does not plan unmerged commits"), "set serve.git.planCommits in its settings, and restart it")
 	}
 	if _, err := d.leadership.leader(); err != nil {
 		return plan, err
 	}
 	if src == nil {
-		return plan, web.NotFound("this daemon's inventory is not from a git remote")
+		return plan, api.NotFound("this daemon's inventory is not from a git remote")
 	}
 	ctx, cancel := context.WithTimeout(ctx, commitPlanTimeout)
 	defer cancel()
@@ -35,9 +35,9 @@ func (d *Daemon) PlanCommit(ctx context.Context, cluster, commit string) (plan w
 		return err
 	})
 	if refusal, refused := errors.AsType[*source.Refusal](err); refused && refusal.Reason == source.Unreachable {
-		return plan, web.Unavailable(err, "")
+		return plan, api.Unavailable(err, "")
 	} else if refused || errors.Is(err, source.ErrNoProposal) {
-		return plan, web.Invalid(err, "")
+		return plan, api.Invalid(err, "")
 	}
 	for i, r := range plan.Rollouts {
 		plan.Rollouts[i].Automatic = settings.starts(r)

@@ -12,19 +12,19 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // difference returns the plan that shows whether a request has work to do.
-func (rc *reconciler) difference(ctx context.Context, g source.Generation, r web.UpgradeRequest) (rollout.Plan, error) {
+func (rc *reconciler) difference(ctx context.Context, g source.Generation, r api.UpgradeRequest) (rollout.Plan, error) {
 	return rc.differenceThen(ctx, g, r, func(context.Context, Upgrade) {})
 }
 
 // differenceThen is difference, and calls then if the plan has running nodes.
-func (rc *reconciler) differenceThen(ctx context.Context, g source.Generation, r web.UpgradeRequest, then func(context.Context, Upgrade)) (rollout.Plan, error) {
+func (rc *reconciler) differenceThen(ctx context.Context, g source.Generation, r api.UpgradeRequest, then func(context.Context, Upgrade)) (rollout.Plan, error) {
 	l, err := rc.leadership.leader()
 	if err != nil {
 		return rollout.Plan{}, err
@@ -42,14 +42,14 @@ func (rc *reconciler) differenceThen(ctx context.Context, g source.Generation, r
 	return plan, err
 }
 
-// Compare implements web.Controller.
-func (d *Daemon) Compare(ctx context.Context, name string) (web.Comparison, error) {
+// Compare implements api.Controller.
+func (d *Daemon) Compare(ctx context.Context, name string) (api.Comparison, error) {
 	if _, err := d.leadership.leader(); err != nil {
-		return web.Comparison{}, err
+		return api.Comparison{}, err
 	}
 	g := d.inventory.newestGeneration()
 	if !slices.ContainsFunc(g.Tree.Nodes, func(n inventory.Node) bool { return n.Cluster == name }) {
-		return web.Comparison{}, web.NotFound("the inventory has no cluster %s", name)
+		return api.Comparison{}, api.NotFound("the inventory has no cluster %s", name)
 	}
 	c, _ := d.reconciler.differences(ctx, g, name)
 	return c, ctx.Err()
@@ -57,17 +57,17 @@ func (d *Daemon) Compare(ctx context.Context, name string) (web.Comparison, erro
 
 // candidate is a request with its plan, or with the reason why it has none.
 type candidate struct {
-	request web.UpgradeRequest
+	request api.UpgradeRequest
 	plan    rollout.Plan
 	err     error
 }
 
 // differences makes the plans that people are shown, and from which the daemon chooses its next rollout.
 // All are of one generation, because a commit between two of them could change which one goes first.
-func (rc *reconciler) differences(ctx context.Context, g source.Generation, name string) (web.Comparison, []candidate) {
+func (rc *reconciler) differences(ctx context.Context, g source.Generation, name string) (api.Comparison, []candidate) {
 	defer g.Pin()()
 	ctx = dialonce.Remember(ctx)
-	c := web.Comparison{Cluster: name, Time: time.Now().UTC(), Rollouts: []web.Rollout{}}
+	c := api.Comparison{Cluster: name, Time: time.Now().UTC(), Rollouts: []api.Rollout{}}
 	settings := rc.settings.get()
 	requests := cluster.Requests(g.Tree, name)
 	candidates := make([]candidate, 0, len(requests))
@@ -108,8 +108,8 @@ func (rc *reconciler) differences(ctx context.Context, g source.Generation, name
 }
 
 // runningNodes returns what the nodes have told the plans, by name.
-func runningNodes(candidates []candidate) []web.RunningNode {
-	byName, partial := map[string]web.RunningNode{}, map[string]bool{}
+func runningNodes(candidates []candidate) []api.RunningNode {
+	byName, partial := map[string]api.RunningNode{}, map[string]bool{}
 	for _, c := range candidates {
 		for _, n := range c.plan.Nodes {
 			partial[n.Node] = partial[n.Node] || len(cluster.Uncompared(rollout.Plan{Nodes: []rollout.PlanNode{n}})) > 0
@@ -131,17 +131,17 @@ func runningNodes(candidates []candidate) []web.RunningNode {
 		running.Partial = failed || partial[name]
 		byName[name] = running
 	}
-	return slices.SortedFunc(maps.Values(byName), func(a, b web.RunningNode) int { return cmp.Compare(a.Node, b.Node) })
+	return slices.SortedFunc(maps.Values(byName), func(a, b api.RunningNode) int { return cmp.Compare(a.Node, b.Node) })
 }
 
 // Comparisons returns the newest comparison of each cluster of the inventory.
-func (d *Daemon) Comparisons(context.Context) ([]web.Comparison, error) {
+func (d *Daemon) Comparisons(context.Context) ([]api.Comparison, error) {
 	g := d.inventory.newestGeneration()
 	if g.Tree == nil {
 		return nil, nil
 	}
 	newest := d.comparisons.listComparisons()
-	var all []web.Comparison
+	var all []api.Comparison
 	for _, name := range d.ownClusters(g.Tree) {
 		if c, found := newest[name]; found {
 			all = append(all, c)

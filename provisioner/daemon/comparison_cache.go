@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 // comparisonCache has the newest comparison of each cluster with the inventory, and knows when the next is due.
 type comparisonCache struct {
 	mu            sync.Mutex
-	newest        map[string]web.Comparison
+	newest        map[string]api.Comparison
 	differing     map[string][]stopped // what the rollouts of that comparison would change
 	changes       map[string]int       // counts what makes a new comparison due
 	syncedCommits map[string]string    // the last commit with which the cluster was in sync
@@ -28,7 +28,7 @@ type comparisonCache struct {
 
 func newComparisonCache() *comparisonCache {
 	return &comparisonCache{
-		newest: map[string]web.Comparison{}, differing: map[string][]stopped{}, changes: map[string]int{},
+		newest: map[string]api.Comparison{}, differing: map[string][]stopped{}, changes: map[string]int{},
 		syncedCommits: map[string]string{}, cleanupErrors: map[string]string{}, recoveries: map[string]time.Time{},
 	}
 }
@@ -63,7 +63,7 @@ func (cc *comparisonCache) listRecoveries() map[string]time.Time {
 	return maps.Clone(cc.recoveries)
 }
 
-func (cc *comparisonCache) keepComparison(c web.Comparison, differing []stopped, g source.Generation) {
+func (cc *comparisonCache) keepComparison(c api.Comparison, differing []stopped, g source.Generation) {
 	cc.mu.Lock()
 	defer cc.mu.Unlock()
 	cc.newest[c.Cluster] = c
@@ -74,7 +74,7 @@ func (cc *comparisonCache) keepComparison(c web.Comparison, differing []stopped,
 }
 
 // listComparisons returns them by cluster.
-func (cc *comparisonCache) listComparisons() map[string]web.Comparison {
+func (cc *comparisonCache) listComparisons() map[string]api.Comparison {
 	cc.mu.Lock()
 	defer cc.mu.Unlock()
 	return maps.Clone(cc.newest)
@@ -116,11 +116,11 @@ func (cc *comparisonCache) countAllChanges() (sum int) {
 	return sum
 }
 
-func (cc *comparisonCache) isBlockedBy(cluster string, code rollout.Code) bool {
+func (cc *comparisonCache) isBlockedBy(cluster string, code finding.Code) bool {
 	cc.mu.Lock()
 	defer cc.mu.Unlock()
-	return slices.ContainsFunc(cc.newest[cluster].Rollouts, func(r web.Rollout) bool {
-		return slices.ContainsFunc(r.Findings, func(o web.Obstacle) bool { return o.Code == string(code) })
+	return slices.ContainsFunc(cc.newest[cluster].Rollouts, func(r api.Rollout) bool {
+		return slices.ContainsFunc(r.Findings, func(o api.Obstacle) bool { return o.Code == string(code) })
 	})
 }
 

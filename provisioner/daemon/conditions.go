@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rotate"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/status/condition"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// Conditions implements web.Controller.
-func (d *Daemon) Conditions(ctx context.Context, cluster string) ([]web.Condition, error) {
+// Conditions implements api.Controller.
+func (d *Daemon) Conditions(ctx context.Context, cluster string) ([]api.Condition, error) {
 	var names []string
 	switch g := d.inventory.newestGeneration(); {
 	case cluster != "":
@@ -97,7 +97,7 @@ func newBlockerDates() *blockerDates {
 }
 
 // dateBlockers gives a blocker that has no time of its own the time at which this daemon first saw it.
-func (bd *blockerDates) dateBlockers(c *web.Condition) {
+func (bd *blockerDates) dateBlockers(c *api.Condition) {
 	bd.mu.Lock()
 	defer bd.mu.Unlock()
 	known, seen := bd.blockedSince[c.Cluster], map[string]time.Time{}
@@ -116,7 +116,7 @@ func (bd *blockerDates) dateBlockers(c *web.Condition) {
 	switch {
 	case len(seen) > 0:
 		bd.blockedSince[c.Cluster] = seen
-	case c.Status != web.ConditionUnknown: // a comparison is under way, and may find the same
+	case c.Status != api.ConditionUnknown: // a comparison is under way, and may find the same
 		delete(bd.blockedSince, c.Cluster)
 	}
 }
@@ -137,7 +137,7 @@ func (d *Daemon) logConditions(l *leading) error {
 			for _, b := range c.Blockers {
 				gist += fmt.Sprint(" ", b.Code, b.Reason, b.Nodes)
 			}
-			if c.Status == web.ConditionUnknown || logged[c.Cluster] == gist {
+			if c.Status == api.ConditionUnknown || logged[c.Cluster] == gist {
 				continue
 			}
 			if c.Running != "" {
@@ -153,7 +153,7 @@ func (d *Daemon) logConditions(l *leading) error {
 	return nil
 }
 
-func blockerTexts(c web.Condition) []string {
+func blockerTexts(c api.Condition) []string {
 	texts := make([]string, 0, len(c.Blockers))
 	for _, b := range c.Blockers {
 		texts = append(texts, b.Message)

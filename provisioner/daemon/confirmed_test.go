@@ -8,10 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // waitingSite is suspended, and has a person's upgrade of node-1 that waits for a window. node-2 is held.
@@ -28,7 +28,7 @@ func waitingSite(t *testing.T) *site {
 	})
 	s.Apply(versions("g2", bad, bad))
 	time.Sleep(10 * time.Second)
-	s.command(web.UpgradeRequest{Cluster: "demo"})
+	s.command(api.UpgradeRequest{Cluster: "demo"})
 	time.Sleep(10 * time.Second)
 	s.h.set(func() { s.h.opens, s.h.run, s.h.requests = time.Time{}, done, nil })
 	return s

@@ -15,12 +15,13 @@ import (
 
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Settings can be changed while the daemon runs.
@@ -40,7 +41,7 @@ type Settings struct {
 	PlanCommits bool
 	// MaxFailures is for runs that have no limit of their own.
 	MaxFailures lifecycle.Share
-	Power       install.Power
+	Power       power.Limits
 	Budgets     install.Budgets
 	// RebootsPerDay limits the reboots of a machine by automatic rollouts. 0 means DefaultRebootsPerDay.
 	RebootsPerDay int
@@ -49,7 +50,7 @@ type Settings struct {
 }
 
 // allows reports whether the daemon may begin a rollout without a request.
-func (s Settings) allows(r web.UpgradeRequest) bool {
+func (s Settings) allows(r api.UpgradeRequest) bool {
 	switch kind, _ := r.Kind(); {
 	case r.Defrag:
 		return s.AutoDefrag
@@ -60,8 +61,8 @@ func (s Settings) allows(r web.UpgradeRequest) bool {
 }
 
 // starts reports whether the daemon begins a rollout of a comparison by itself.
-func (s Settings) starts(r web.Rollout) bool {
-	return !r.Untested && s.allows(web.UpgradeRequest{Config: kinds.Of(r.Kind).Configures})
+func (s Settings) starts(r api.Rollout) bool {
+	return !r.Untested && s.allows(api.UpgradeRequest{Config: kinds.Of(r.Kind).Configures})
 }
 
 // liveSettings has the Settings that are in use.
@@ -112,9 +113,9 @@ type Options struct {
 	// KeepEvents is how many of the newest events are kept. 0 means 200,000.
 	KeepEvents int
 	// Checks returns more checks for Health while the daemon leads. It may be nil.
-	Checks func() []web.Check
+	Checks func() []api.Check
 	// SettingsDrift compares the settings of the daemon with those of its repository. It may be nil.
-	SettingsDrift func(source.Status) *web.SettingsDrift
+	SettingsDrift func(source.Status) *api.SettingsDrift
 	// Link returns an error while this host has no link in the provisioning network. The daemon then
 	// leaves the lead to another controller. It is nil if there is no other.
 	Link func() error
@@ -159,7 +160,7 @@ type Daemon struct {
 	blockers    *blockerDates
 }
 
-var _ web.Controller = (*Daemon)(nil)
+var _ api.Controller = (*Daemon)(nil)
 
 // New makes a daemon. It does nothing yet.
 func New(o Options) (*Daemon, error) {

@@ -5,26 +5,26 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/status/probe"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // probeTimeout has room for a sweep that is under way, and for the requested one.
 const probeTimeout = 45 * time.Second
 
 // Diagnose returns the condition of a cluster after a new probe. If the daemon cannot probe, it returns what it knows.
-func (d *Daemon) Diagnose(ctx context.Context, cluster string) (web.Condition, error) {
+func (d *Daemon) Diagnose(ctx context.Context, cluster string) (api.Condition, error) {
 	if g := d.inventory.newestGeneration(); g.Tree != nil && len(nodesIn(g, cluster)) == 0 {
-		return web.Condition{}, web.NotFound("the inventory has no cluster %s", cluster)
+		return api.Condition{}, api.NotFound("the inventory has no cluster %s", cluster)
 	}
 
 	if err := d.prober.probeNow(ctx, d.leadership, cluster); err != nil {
-		return web.Condition{}, err
+		return api.Condition{}, err
 	}
 
 	all, err := d.Conditions(ctx, cluster)
 	if err != nil {
-		return web.Condition{}, err
+		return api.Condition{}, err
 	}
 
 	return all[0], nil
@@ -63,7 +63,7 @@ func (pr *prober) sweepCluster(ctx context.Context, l *leading, cluster string) 
 	defer g.Pin()()
 
 	p := pr.newProber()
-	p.Publish = func(health map[string]web.NodeHealth, clusters []web.ClusterHealth) {
+	p.Publish = func(health map[string]api.NodeHealth, clusters []api.ClusterHealth) {
 		l.swept.Store(&sweep{health: health, clusters: clusters, at: time.Now()})
 		l.sweptOnce.Store(true)
 	}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon/controllers"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 const (
@@ -20,9 +20,9 @@ const (
 )
 
 // FetchInventory reads the inventory now, and describes the one in use afterwards. Unlike Reload, it makes no work due by itself.
-func (d *Daemon) FetchInventory(ctx context.Context) (web.InventoryInfo, error) {
+func (d *Daemon) FetchInventory(ctx context.Context) (api.InventoryInfo, error) {
 	if err := d.inventory.fetch(ctx); err != nil {
-		return web.InventoryInfo{}, err
+		return api.InventoryInfo{}, err
 	}
 	info, err := d.Inventory(ctx)
 	if d.opts.Contact != nil {
@@ -46,7 +46,7 @@ func (inv *inventorySync) fetch(ctx context.Context) error {
 		case !status.Looking, isDown && waited > refetchTimeout:
 			return nil
 		case waited > fetchTimeout:
-			return web.Unavailable(errors.New("the daemon is still reading "+src.Name()), "its log shows what it is waiting for")
+			return api.Unavailable(errors.New("the daemon is still reading "+src.Name()), "its log shows what it is waiting for")
 		}
 		if err := clock.Sleep(ctx, fetchPoll); err != nil {
 			return err

@@ -6,14 +6,14 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Fleet returns the nodes of the current inventory. An empty cluster means all clusters.
-func (d *Daemon) Fleet(_ context.Context, cluster string) ([]web.InventoryNode, error) {
+func (d *Daemon) Fleet(_ context.Context, cluster string) ([]api.InventoryNode, error) {
 	g := d.inventory.newestGeneration()
-	nodes := []web.InventoryNode{}
+	nodes := []api.InventoryNode{}
 	if g.Tree == nil {
 		return nodes, nil
 	}
@@ -25,8 +25,8 @@ func (d *Daemon) Fleet(_ context.Context, cluster string) ([]web.InventoryNode, 
 	return nodes, nil
 }
 
-func inventoryNode(n inventory.Node) web.InventoryNode {
-	return web.InventoryNode{
+func inventoryNode(n inventory.Node) api.InventoryNode {
+	return api.InventoryNode{
 		Cluster: n.Cluster, Node: n.Name, File: n.File, Install: n.Install, IP: n.IP, BMC: n.BMC.Address, TalosVersion: n.TalosVersion,
 		KubernetesVersion: n.KubernetesVersion, SchematicID: n.SchematicID, Arch: n.Arch, SecureBoot: n.SecureBoot, Labels: n.Labels, Facts: n.Facts(),
 		Outlet: n.Power.Key(),
@@ -34,9 +34,9 @@ func inventoryNode(n inventory.Node) web.InventoryNode {
 }
 
 // Detail returns everything that is known about a node.
-func (d *Daemon) Detail(ctx context.Context, cluster, node string) (web.NodeDetail, error) {
-	detail, err := web.DetailOf(d.opts.Store, cluster, node)
-	if err != nil && !errors.Is(err, web.ErrNotFound) {
+func (d *Daemon) Detail(ctx context.Context, cluster, node string) (api.NodeDetail, error) {
+	detail, err := api.DetailOf(d.opts.Store, cluster, node)
+	if err != nil && !errors.Is(err, api.ErrNotFound) {
 		return detail, err
 	}
 	if detail.Record != nil {
@@ -62,31 +62,31 @@ func (d *Daemon) Detail(ctx context.Context, cluster, node string) (web.NodeDeta
 	}
 	detail.StaleEtcd = pending.StaleOf(cluster, node)
 	statuses, err := d.Statuses(ctx, cluster)
-	if i := slices.IndexFunc(statuses, func(s web.NodeStatus) bool { return s.Node == node }); i >= 0 {
+	if i := slices.IndexFunc(statuses, func(s api.NodeStatus) bool { return s.Node == node }); i >= 0 {
 		detail.Health, detail.Sync = &statuses[i].Health, &statuses[i].Sync
 	}
 	return detail, err
 }
 
 // Collisions returns the values that several nodes report. On standby it returns none.
-func (d *Daemon) Collisions(context.Context) ([]web.Collision, error) {
-	all := []web.Collision{}
+func (d *Daemon) Collisions(context.Context) ([]api.Collision, error) {
+	all := []api.Collision{}
 	if l, err := d.leadership.leader(); err == nil {
 		for _, c := range l.controller.Collisions() {
-			all = append(all, web.Collision{Key: c.Key, Value: c.Value, Nodes: c.Names, Frozen: c.Frozen})
+			all = append(all, api.Collision{Key: c.Key, Value: c.Value, Nodes: c.Names, Frozen: c.Frozen})
 		}
 	}
 	return all, nil
 }
 
 // Inventory describes the current generation, and the newest one if it was refused.
-func (d *Daemon) Inventory(context.Context) (web.InventoryInfo, error) {
+func (d *Daemon) Inventory(context.Context) (api.InventoryInfo, error) {
 	src := d.inventory.currentSource()
 	g := d.inventory.newestGeneration()
 	if src == nil || g.Tree == nil {
-		return web.InventoryInfo{}, web.NotFound("no inventory has been loaded yet")
+		return api.InventoryInfo{}, api.NotFound("no inventory has been loaded yet")
 	}
-	info := web.InventoryInfo{
+	info := api.InventoryInfo{
 		Source: src.Name(), Generation: g.ID, Loaded: g.Loaded, Clusters: len(g.Tree.Clusters()), Nodes: len(g.Tree.Nodes),
 	}
 	for _, n := range g.Tree.Nodes {
@@ -95,7 +95,7 @@ func (d *Daemon) Inventory(context.Context) (web.InventoryInfo, error) {
 		}
 	}
 	if c := g.Commit; c != nil {
-		info.Commit = &web.Commit{Hash: c.Hash, Author: c.Author, Subject: c.Subject, Time: c.Time, VerifiedBy: c.Key}
+		info.Commit = &api.Commit{Hash: c.Hash, Author: c.Author, Subject: c.Subject, Time: c.Time, VerifiedBy: c.Key}
 	}
 	status := src.Status()
 	info.Looking = status.Looking
@@ -103,7 +103,7 @@ func (d *Daemon) Inventory(context.Context) (web.InventoryInfo, error) {
 		info.Settings = d.opts.SettingsDrift(status)
 	}
 	if r := status.Refusal; r != nil {
-		info.Refused = &web.Refusal{Generation: r.ID, Reason: string(r.Reason), Time: r.Time, Error: r.Error(), Findings: r.Findings}
+		info.Refused = &api.Refusal{Generation: r.ID, Reason: string(r.Reason), Time: r.Time, Error: r.Error(), Findings: r.Findings}
 	}
 	return info, nil
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func TestANodeIsShownByAllWhoSawIt(t *testing.T) {
@@ -37,7 +37,7 @@ func TestANodeIsShownByAllWhoSawIt(t *testing.T) {
 	start(t, d, generation("g1", first, second))
 
 	fleet, err := d.Fleet(t.Context(), first.Cluster)
-	want := web.InventoryNode{
+	want := api.InventoryNode{
 		Cluster: first.Cluster, Node: first.Name, File: first.File, Install: true, BMC: "10.0.0.1", Arch: first.Arch, Labels: first.Labels,
 		IP: first.IP, TalosVersion: first.TalosVersion, SchematicID: first.SchematicID, Facts: identity.Facts{BoardSerial: "B1"},
 	}
@@ -60,12 +60,12 @@ func TestANodeIsShownByAllWhoSawIt(t *testing.T) {
 	}
 	collisions, err := d.Collisions(t.Context())
 	both := []string{first.ID(), second.ID()}
-	if diff := cmp.Diff([]web.Collision{{Key: identity.KeyBoardSerial, Value: "B1", Nodes: both, Frozen: both}}, collisions); diff != "" || err != nil {
+	if diff := cmp.Diff([]api.Collision{{Key: identity.KeyBoardSerial, Value: "B1", Nodes: both, Frozen: both}}, collisions); diff != "" || err != nil {
 		t.Errorf("error %v, %s", err, diff)
 	}
 	upgrades, err := d.Upgrades(t.Context())
-	wantUpgrades := []web.UpgradeInfo{{
-		ID: "u1", Cluster: "demo", Target: "v1.13.9", Nodes: []web.UpgradeNode{{Node: "node-01", State: "Drained"}}, Progress: web.RolloutProgress{Nodes: 1},
+	wantUpgrades := []api.UpgradeInfo{{
+		ID: "u1", Cluster: "demo", Target: "v1.13.9", Nodes: []api.UpgradeNode{{Node: "node-01", State: "Drained"}}, Progress: api.RolloutProgress{Nodes: 1},
 		Stopped: "the process that ran it has exited: continue it with `provision resume --cluster demo`", // no controller holds its nodes
 	}}
 	if diff := cmp.Diff(wantUpgrades, upgrades); diff != "" || err != nil {
@@ -85,7 +85,7 @@ func TestANodeIsShownByAllWhoSawIt(t *testing.T) {
 	if gone, err := d.Detail(t.Context(), "gone", "old"); err != nil || gone.Inventory != nil || gone.Record == nil {
 		t.Errorf("a node that left the inventory: %+v, error %v", gone, err)
 	}
-	if _, err := d.Detail(t.Context(), "a", "nobody"); !errors.Is(err, web.ErrNotFound) {
+	if _, err := d.Detail(t.Context(), "a", "nobody"); !errors.Is(err, api.ErrNotFound) {
 		t.Errorf("a node that nobody knows: error %v", err)
 	}
 }

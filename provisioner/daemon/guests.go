@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // guests answers the requests that reach the daemon of a command over its socket. Other people may
@@ -21,28 +21,28 @@ type guests struct {
 const UnnamedRun = "running"
 
 // Guests returns what other commands reach at the socket while this command works on a cluster.
-func (o *Own) Guests(cluster string) web.Controller { return guests{o.Daemon, cluster, time.Now()} }
+func (o *Own) Guests(cluster string) api.Controller { return guests{o.Daemon, cluster, time.Now()} }
 
 // busy returns the error for a request to begin something.
 func (g guests) busy() error {
-	return &web.Error{
-		Code: web.CodeBusy, Message: "the state is in use by another provision on this host: a command is working on " + g.cluster,
-		Hint: "wait for it to finish, or stop it with Ctrl-C", Busy: []web.Busy{{Run: "begun by a command", Cluster: g.cluster}},
+	return &api.Error{
+		Code: api.CodeBusy, Message: "the state is in use by another provision on this host: a command is working on " + g.cluster,
+		Hint: "wait for it to finish, or stop it with Ctrl-C", Busy: []api.Busy{{Run: "begun by a command", Cluster: g.cluster}},
 	}
 }
 
-// Plan implements web.Controller.
-func (g guests) Plan(context.Context, web.RunRequest) (web.PlanAnswer, error) {
-	return web.PlanAnswer{}, g.busy()
+// Plan implements api.Controller.
+func (g guests) Plan(context.Context, api.RunRequest) (api.PlanAnswer, error) {
+	return api.PlanAnswer{}, g.busy()
 }
 
-// Start implements web.Controller.
-func (g guests) Start(context.Context, web.RunRequest) (web.RunInfo, error) {
-	return web.RunInfo{}, g.busy()
+// Start implements api.Controller.
+func (g guests) Start(context.Context, api.RunRequest) (api.RunInfo, error) {
+	return api.RunInfo{}, g.busy()
 }
 
-// Runs implements web.Controller. The command's work counts as a run even while it plans or upgrades.
-func (g guests) Runs(ctx context.Context) ([]web.RunInfo, error) {
+// Runs implements api.Controller. The command's work counts as a run even while it plans or upgrades.
+func (g guests) Runs(ctx context.Context) ([]api.RunInfo, error) {
 	runs, err := g.Daemon.Runs(ctx)
 	if err != nil {
 		return nil, err
@@ -53,70 +53,70 @@ func (g guests) Runs(ctx context.Context) ([]web.RunInfo, error) {
 			return runs, nil
 		}
 	}
-	return append([]web.RunInfo{{ID: UnnamedRun, Cluster: g.cluster, Started: g.started, Attended: true}}, runs...), nil
+	return append([]api.RunInfo{{ID: UnnamedRun, Cluster: g.cluster, Started: g.started, Attended: true}}, runs...), nil
 }
 
-// PlanUpgrade implements web.Controller.
-func (g guests) PlanUpgrade(context.Context, web.UpgradeRequest) (web.UpgradePlanAnswer, error) {
-	return web.UpgradePlanAnswer{}, g.busy()
+// PlanUpgrade implements api.Controller.
+func (g guests) PlanUpgrade(context.Context, api.UpgradeRequest) (api.UpgradePlanAnswer, error) {
+	return api.UpgradePlanAnswer{}, g.busy()
 }
 
-// StartUpgrade implements web.Controller.
-func (g guests) StartUpgrade(context.Context, web.UpgradeRequest) (web.UpgradeInfo, error) {
-	return web.UpgradeInfo{}, g.busy()
+// StartUpgrade implements api.Controller.
+func (g guests) StartUpgrade(context.Context, api.UpgradeRequest) (api.UpgradeInfo, error) {
+	return api.UpgradeInfo{}, g.busy()
 }
 
-// PlanRemoval implements web.Controller.
-func (g guests) PlanRemoval(context.Context, web.RemovalRequest) (web.RemovalPlanAnswer, error) {
-	return web.RemovalPlanAnswer{}, g.busy()
+// PlanRemoval implements api.Controller.
+func (g guests) PlanRemoval(context.Context, api.RemovalRequest) (api.RemovalPlanAnswer, error) {
+	return api.RemovalPlanAnswer{}, g.busy()
 }
 
-// StartRemoval implements web.Controller.
-func (g guests) StartRemoval(context.Context, web.RemovalRequest) (web.RemovalInfo, error) {
-	return web.RemovalInfo{}, g.busy()
+// StartRemoval implements api.Controller.
+func (g guests) StartRemoval(context.Context, api.RemovalRequest) (api.RemovalInfo, error) {
+	return api.RemovalInfo{}, g.busy()
 }
 
-// PlanWipe implements web.Controller.
-func (g guests) PlanWipe(context.Context, web.WipeRequest) (web.WipePlan, error) {
-	return web.WipePlan{}, g.busy()
+// PlanWipe implements api.Controller.
+func (g guests) PlanWipe(context.Context, api.WipeRequest) (api.WipePlan, error) {
+	return api.WipePlan{}, g.busy()
 }
 
-// StartWipe implements web.Controller.
-func (g guests) StartWipe(context.Context, web.WipeRequest) (web.WipeInfo, error) {
-	return web.WipeInfo{}, g.busy()
+// StartWipe implements api.Controller.
+func (g guests) StartWipe(context.Context, api.WipeRequest) (api.WipeInfo, error) {
+	return api.WipeInfo{}, g.busy()
 }
 
-// PlanRestore implements web.Controller.
-func (g guests) PlanRestore(context.Context, web.RestoreRequest) (web.RestorePlan, error) {
-	return web.RestorePlan{}, g.busy()
+// PlanRestore implements api.Controller.
+func (g guests) PlanRestore(context.Context, api.RestoreRequest) (api.RestorePlan, error) {
+	return api.RestorePlan{}, g.busy()
 }
 
-// StartRestore implements web.Controller.
-func (g guests) StartRestore(context.Context, web.RestoreRequest) (web.RestoreInfo, error) {
-	return web.RestoreInfo{}, g.busy()
+// StartRestore implements api.Controller.
+func (g guests) StartRestore(context.Context, api.RestoreRequest) (api.RestoreInfo, error) {
+	return api.RestoreInfo{}, g.busy()
 }
 
-// AbandonRestore implements web.Controller.
-func (g guests) AbandonRestore(context.Context, string) (web.RestoreInfo, error) {
-	return web.RestoreInfo{}, g.busy()
+// AbandonRestore implements api.Controller.
+func (g guests) AbandonRestore(context.Context, string) (api.RestoreInfo, error) {
+	return api.RestoreInfo{}, g.busy()
 }
 
-// AbandonUpgrade implements web.Controller.
-func (g guests) AbandonUpgrade(context.Context, string) (web.UpgradeInfo, error) {
-	return web.UpgradeInfo{}, g.busy()
+// AbandonUpgrade implements api.Controller.
+func (g guests) AbandonUpgrade(context.Context, string) (api.UpgradeInfo, error) {
+	return api.UpgradeInfo{}, g.busy()
 }
 
 // AbandonJob is refused like the other ways to give a job up.
-func (g guests) AbandonJob(context.Context, string, string) (web.AbandonedJob, error) {
-	return web.AbandonedJob{}, g.busy()
+func (g guests) AbandonJob(context.Context, string, string) (api.AbandonedJob, error) {
+	return api.AbandonedJob{}, g.busy()
 }
 
-// AbandonKind implements web.Controller.
-func (g guests) AbandonKind(context.Context, string, string) (web.UpgradeInfo, error) {
-	return web.UpgradeInfo{}, g.busy()
+// AbandonKind implements api.Controller.
+func (g guests) AbandonKind(context.Context, string, string) (api.UpgradeInfo, error) {
+	return api.UpgradeInfo{}, g.busy()
 }
 
-// Reload implements web.Controller.
+// Reload implements api.Controller.
 func (g guests) Reload(context.Context) error {
-	return web.Unavailable(errors.New("a command does not watch the inventory"), "")
+	return api.Unavailable(errors.New("a command does not watch the inventory"), "")
 }

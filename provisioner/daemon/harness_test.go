@@ -13,12 +13,12 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon/controllers"
 	"github.com/talos-provision/provision/provisioner/job/backup"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // patience is the time after which a wait fails its test.
@@ -64,13 +64,13 @@ func (h *fakeHost) Services(*install.Controller, source.Generation) (Services, e
 }
 
 // Upgrade fails, because a fakeHost has no cluster.
-func (h *fakeHost) Upgrade(context.Context, web.UpgradeRequest, source.Generation, *install.Controller, func(store.Event)) (Upgrade, error) {
-	return nil, web.Invalid(errors.New("there is no cluster"), "")
+func (h *fakeHost) Upgrade(context.Context, api.UpgradeRequest, source.Generation, *install.Controller, func(store.Event)) (Upgrade, error) {
+	return nil, api.Invalid(errors.New("there is no cluster"), "")
 }
 
 // Removal fails, because a fakeHost has no cluster.
-func (h *fakeHost) Removal(context.Context, web.RemovalRequest, string, source.Generation, func(store.Event)) (Removal, error) {
-	return nil, web.Invalid(errors.New("there is no cluster"), "")
+func (h *fakeHost) Removal(context.Context, api.RemovalRequest, string, source.Generation, func(store.Event)) (Removal, error) {
+	return nil, api.Invalid(errors.New("there is no cluster"), "")
 }
 
 func (h *fakeHost) Prepare(ctx context.Context, _ install.Plan) error {

@@ -10,8 +10,8 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Settled returns when the daemon serves its site, or when it is known to stand by. It returns the error
@@ -59,22 +59,22 @@ func (d *Daemon) Standing() string {
 }
 
 // Health says what works and what does not.
-func (d *Daemon) Health(context.Context) []web.Check {
+func (d *Daemon) Health(context.Context) []api.Check {
 	l, standby := d.leadership.current()
 	leads := l != nil
 	src := d.inventory.currentSource()
 	tree := d.inventory.newestGeneration().Tree
-	site := web.Check{Name: "site", OK: leads, What: "leads the site and serves machines"}
+	site := api.Check{Name: "site", OK: leads, What: "leads the site and serves machines"}
 	if !leads {
 		site.What = standby
 	}
-	state := web.Check{Name: web.StateCheck, OK: true, What: "the state store is reachable"}
+	state := api.Check{Name: api.StateCheck, OK: true, What: "the state store is reachable"}
 	if err := d.opts.Store.Alive(); err != nil {
 		state.OK, state.What = false, err.Error()
 	} else if err := d.opts.Store.Writable(); err != nil {
 		state.OK, state.What = false, err.Error()
 	}
-	inventory := web.Check{Name: "inventory", OK: true, What: "the latest inventory is in use"}
+	inventory := api.Check{Name: "inventory", OK: true, What: "the latest inventory is in use"}
 	var refusal *source.Refusal
 	if src != nil { // the daemon of a single command has no source
 		refusal = src.Status().Refusal
@@ -86,10 +86,10 @@ func (d *Daemon) Health(context.Context) []web.Check {
 		// The check is still OK, because the daemon works with the last good inventory.
 		inventory.What = "the latest inventory was refused, the last good one stays in use: " + refusal.Error()
 	}
-	checks := []web.Check{site, state, inventory}
+	checks := []api.Check{site, state, inventory}
 	blocked := d.queue.blockedUpgrades()
 	for _, name := range slices.Sorted(maps.Keys(blocked)) {
-		checks = append(checks, web.Check{Name: kinds.NameWaitingCheck(name), OK: true, Warns: true, What: "the rollout of " + name + " is waiting for " + blocked[name]})
+		checks = append(checks, api.Check{Name: kinds.NameWaitingCheck(name), OK: true, Warns: true, What: "the rollout of " + name + " is waiting for " + blocked[name]})
 	}
 	if leads && d.opts.Checks != nil {
 		checks = append(checks, d.opts.Checks()...)

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // jobHistory keeps the jobs of each cluster for people to read.
@@ -39,7 +39,7 @@ func (jh *jobHistory) listHistory(cluster string) ([]store.Past, error) {
 }
 
 // listJobs joins the history with the jobs of this process.
-func (jh *jobHistory) listJobs(cluster string) ([]web.Job, error) {
+func (jh *jobHistory) listJobs(cluster string) ([]api.Job, error) {
 	active := map[string]store.Past{}
 	for _, j := range activeJobsOf[operation](jh.jobs) {
 		if !j.refused && (cluster == "" || j.past.Cluster == cluster) {
@@ -50,16 +50,16 @@ func (jh *jobHistory) listJobs(cluster string) ([]web.Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	jobs := make([]web.Job, 0, len(history)+len(active))
+	jobs := make([]api.Job, 0, len(history)+len(active))
 	for _, past := range history {
 		_, isActive := active[past.ID]
-		jobs = append(jobs, web.Job{Past: past, Active: isActive && past.Outcome == store.PastRunning})
+		jobs = append(jobs, api.Job{Past: past, Active: isActive && past.Outcome == store.PastRunning})
 		delete(active, past.ID)
 	}
 	for _, past := range active { // it must be possible to stop a job whose history could not be written
-		jobs = append(jobs, web.Job{Past: past, Active: true})
+		jobs = append(jobs, api.Job{Past: past, Active: true})
 	}
-	slices.SortStableFunc(jobs, func(a, b web.Job) int { return b.Started.Compare(a.Started) })
+	slices.SortStableFunc(jobs, func(a, b api.Job) int { return b.Started.Compare(a.Started) })
 	return jobs, nil
 }
 
@@ -152,7 +152,7 @@ func (d *Daemon) newest(ctx context.Context) (map[string]store.Past, error) {
 }
 
 // pastRun and pastUpgrade describe the jobs of other processes, of which only the state tells.
-func pastRun(r web.RunInfo) store.Past {
+func pastRun(r api.RunInfo) store.Past {
 	p := store.Past{ID: r.ID, Cluster: r.Cluster, Site: r.Site, Target: r.Until, By: r.By, Started: r.Started, Finished: r.Finished, Nodes: r.Nodes, Error: r.Error}
 	if r.Summary != nil {
 		p.Failed, p.Held = len(r.Summary.Failed), len(r.Summary.Held)
@@ -160,7 +160,7 @@ func pastRun(r web.RunInfo) store.Past {
 	return asStored(p, !r.Finished.IsZero(), r.Stopped)
 }
 
-func pastUpgrade(u web.UpgradeInfo) store.Past {
+func pastUpgrade(u api.UpgradeInfo) store.Past {
 	p := store.Past{
 		ID: u.ID, Cluster: u.Cluster, Upgrade: true, Kind: u.Software, Target: u.Target, By: u.By, Started: u.Started, Finished: u.Finished,
 		Nodes: u.Progress.Nodes, Failed: u.Progress.Failed, Held: u.Progress.Held, Error: cmp.Or(u.Error, u.Stopped),

@@ -9,9 +9,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // The next daemon still shows how a run ended.
@@ -21,11 +22,11 @@ func TestTheHistorySurvivesTheDaemon(t *testing.T) {
 	d := newDaemon(t, host)
 	stop := start(t, d, generation("1", node("a", true), node("b", true)))
 	noted(t, d)
-	answer, err := d.Plan(t.Context(), web.RunRequest{Cluster: "demo", Until: "maintenance"})
+	answer, err := d.Plan(t.Context(), api.RunRequest{Cluster: "demo", Until: "maintenance"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	begun, err := d.Start(t.Context(), web.RunRequest{Cluster: "demo", Digest: answer.Digest})
+	begun, err := d.Start(t.Context(), api.RunRequest{Cluster: "demo", Digest: answer.Digest})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,11 +86,11 @@ func TestAnUpgradeIsInTheHistoryAsItEnded(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		err    error
-		states []rollout.State
+		states []lifecycle.State
 		want   string
 	}{
-		{nil, []rollout.State{rollout.Upgraded}, store.PastDone},
-		{rollout.ErrFailed, []rollout.State{rollout.Upgraded, rollout.Failed}, store.PastFailed},
+		{nil, []lifecycle.State{lifecycle.Upgraded}, store.PastDone},
+		{rollout.ErrFailed, []lifecycle.State{lifecycle.Upgraded, lifecycle.Failed}, store.PastFailed},
 		{fmt.Errorf("upgrade demo: %w", context.Canceled), nil, store.PastStopped},
 	} {
 		var p store.Past

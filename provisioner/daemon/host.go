@@ -5,6 +5,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon/controllers"
 	"github.com/talos-provision/provision/provisioner/job/backup"
 	"github.com/talos-provision/provision/provisioner/job/install"
@@ -12,7 +13,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/probe"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Source gives the inventory. *source.Source implements it.
@@ -38,28 +38,28 @@ type Host interface {
 	Prepare(ctx context.Context, plan install.Plan) error
 
 	// Upgrade makes an upgrade of the nodes of a generation. publish gets each of its events after it
-	// was stored. A *web.Error tells the caller that the request makes no sense.
-	Upgrade(ctx context.Context, r web.UpgradeRequest, g source.Generation, c *install.Controller, publish func(store.Event)) (Upgrade, error)
+	// was stored. A *api.Error tells the caller that the request makes no sense.
+	Upgrade(ctx context.Context, r api.UpgradeRequest, g source.Generation, c *install.Controller, publish func(store.Event)) (Upgrade, error)
 	// Removal makes the removal of a node from its cluster. by is the person who requests it.
-	Removal(ctx context.Context, r web.RemovalRequest, by string, g source.Generation, publish func(store.Event)) (Removal, error)
+	Removal(ctx context.Context, r api.RemovalRequest, by string, g source.Generation, publish func(store.Event)) (Removal, error)
 	// Wipe makes the wipe of a node's data disks.
-	Wipe(ctx context.Context, r web.WipeRequest, g source.Generation, publish func(store.Event)) (*cluster.Wipe, error)
+	Wipe(ctx context.Context, r api.WipeRequest, g source.Generation, publish func(store.Event)) (*cluster.Wipe, error)
 	// Restore makes the restore of a cluster's etcd.
-	Restore(ctx context.Context, r web.RestoreRequest, by string, g source.Generation, publish func(store.Event)) (*cluster.Restore, error)
+	Restore(ctx context.Context, r api.RestoreRequest, by string, g source.Generation, publish func(store.Event)) (*cluster.Restore, error)
 
 	// BackupConfig returns the settings of etcd backups.
 	BackupConfig() backup.Config
 	// Backups returns the etcd backups of a cluster.
 	Backups(ctx context.Context, name string, g source.Generation) (*cluster.Backups, error)
 	// VerifySnapshotFile verifies a snapshot without a backup storage.
-	VerifySnapshotFile(ctx context.Context, name string, g source.Generation, r web.VerifyRequest) (web.VerifiedSnapshot, error)
+	VerifySnapshotFile(ctx context.Context, name string, g source.Generation, r api.VerifyRequest) (api.VerifiedSnapshot, error)
 
 	// Fingerprint returns a text that changes with the machine config of a node.
 	Fingerprint(g source.Generation, n inventory.Node) (string, error)
 	// AskedValues returns those values of a config change that the machine config of a node still has.
 	AskedValues(g source.Generation, n inventory.Node, values []string) ([]string, error)
 	// PlanCommit compares the nodes of a generation with an untrusted commit.
-	PlanCommit(ctx context.Context, cluster string, inUse source.Generation, p source.Proposal) (web.CommitPlan, error)
+	PlanCommit(ctx context.Context, cluster string, inUse source.Generation, p source.Proposal) (api.CommitPlan, error)
 
 	// ProbeSources returns what the probes reach the machines of a generation with.
 	ProbeSources(g source.Generation) probe.Sources
@@ -92,7 +92,7 @@ type Upgrade interface {
 	// Compare shows what differs, at less cost than Plan.
 	Compare(ctx context.Context) (rollout.Plan, error)
 	// Unmanaged returns the members of the cluster that have no file. It must be called after Compare.
-	Unmanaged(ctx context.Context) ([]web.UnmanagedMember, error)
+	Unmanaged(ctx context.Context) ([]api.UnmanagedMember, error)
 
 	// Abandon ends the unfinished upgrade of the cluster.
 	Abandon(ctx context.Context) (rollout.Result, error)

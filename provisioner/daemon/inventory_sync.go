@@ -8,8 +8,8 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // inventorySync has the generation of the inventory that is in use, and its source.
@@ -82,7 +82,7 @@ func (inv *inventorySync) findNode(cluster, node string) (inventory.Node, error)
 			return g.Tree.Nodes[i], nil
 		}
 	}
-	return inventory.Node{}, web.NotFound("the inventory has no node %s in cluster %s", node, cluster)
+	return inventory.Node{}, api.NotFound("the inventory has no node %s in cluster %s", node, cluster)
 }
 
 // commitInUse returns the commit of the current inventory, or the zero value.

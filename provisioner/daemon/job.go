@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/fault"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // operation is the work of a job. Installation, rollout, removal and restore each have an adapter. A value serves one job.
@@ -107,7 +107,7 @@ func (jr *jobRunner) start(ctx context.Context, l *leading, j *job) error {
 // carryOut does the work of a job that is registered. A suspension from before is found here, and a later one finds the job (I19).
 func (jr *jobRunner) carryOut(ctx context.Context, j *job) error {
 	if j.automatic {
-		work := web.UpgradeRequest{Cluster: j.past.Cluster}
+		work := api.UpgradeRequest{Cluster: j.past.Cluster}
 		if o, isRollout := j.op.(*rolloutOp); isRollout {
 			work = o.request
 		}
@@ -194,22 +194,22 @@ var outcomes = []struct {
 	outcome, past string
 }{
 	{context.Canceled, "", store.PastStopped}, // it was interrupted, and can be continued
-	{rollout.ErrClosed, web.UpgradeRefused, store.PastStopped},
-	{rollout.ErrWithdrawn, web.UpgradeRefused, store.PastStopped},
-	{rollout.ErrUnfinished, web.UpgradeRefused, store.PastFailed},
-	{guard.ErrLocked, web.UpgradeRefused, store.PastFailed},
-	{rollout.ErrParked, web.UpgradeRefused, store.PastFailed},
-	{rollout.ErrFailed, web.UpgradeFailed, store.PastFailed},
-	{rollout.ErrHeld, web.UpgradeRefused, store.PastFailed},
+	{rollout.ErrClosed, api.UpgradeRefused, store.PastStopped},
+	{rollout.ErrWithdrawn, api.UpgradeRefused, store.PastStopped},
+	{rollout.ErrUnfinished, api.UpgradeRefused, store.PastFailed},
+	{workloads.ErrLocked, api.UpgradeRefused, store.PastFailed},
+	{rollout.ErrParked, api.UpgradeRefused, store.PastFailed},
+	{rollout.ErrFailed, api.UpgradeFailed, store.PastFailed},
+	{rollout.ErrHeld, api.UpgradeRefused, store.PastFailed},
 }
 
 // withOutcome decides how a job has ended.
 func withOutcome(p store.Past, err error) (past store.Past, outcome string) {
-	p.Outcome, outcome = store.PastFailed, web.UpgradeFailed
+	p.Outcome, outcome = store.PastFailed, api.UpgradeFailed
 	if _, refused := errors.AsType[live.Refused](err); refused {
-		outcome = web.UpgradeRefused
+		outcome = api.UpgradeRefused
 	} else if err == nil {
-		outcome = web.UpgradeDone
+		outcome = api.UpgradeDone
 	}
 	if err == nil && p.Failed+p.Held == 0 {
 		p.Outcome = store.PastDone

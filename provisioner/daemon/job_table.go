@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // jobTable has the jobs of this process: the active ones, and the newest ended one of each cluster and kind.
@@ -49,7 +49,7 @@ func (t *jobTable) findJob(id string) *job {
 
 // findObstructing returns the job because of which addJob has refused another, or nil for any other error.
 func (t *jobTable) findObstructing(err error) *job {
-	refusal, ok := errors.AsType[*web.Error](err)
+	refusal, ok := errors.AsType[*api.Error](err)
 	if !ok || len(refusal.Busy) == 0 {
 		return nil
 	}
@@ -71,7 +71,7 @@ func (t *jobTable) activeJobs(cluster string) []*job {
 // isBusy reports whether a job works on a cluster.
 func (t *jobTable) isBusy(cluster string) bool { return len(t.activeJobs(cluster)) > 0 }
 
-func (t *jobTable) findConflict(j *job) *web.Error {
+func (t *jobTable) findConflict(j *job) *api.Error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.findConflictLocked(j)
@@ -79,7 +79,7 @@ func (t *jobTable) findConflict(j *job) *web.Error {
 
 // findConflictLocked is the rule for which jobs exclude each other in one process. The claims in the state exclude those of
 // other controllers.
-func (t *jobTable) findConflictLocked(j *job) *web.Error {
+func (t *jobTable) findConflictLocked(j *job) *api.Error {
 	for _, other := range t.byID {
 		switch {
 		case other.past.Cluster != j.past.Cluster, !other.active():

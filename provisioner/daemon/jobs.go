@@ -5,20 +5,20 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// Jobs implements web.Controller.
-func (d *Daemon) Jobs(_ context.Context, cluster string) ([]web.Job, error) {
+// Jobs implements api.Controller.
+func (d *Daemon) Jobs(_ context.Context, cluster string) ([]api.Job, error) {
 	return d.history.listJobs(cluster)
 }
 
-// StopJob implements web.Controller.
+// StopJob implements api.Controller.
 func (d *Daemon) StopJob(ctx context.Context, id string) error {
 	j := d.jobs.findJob(id)
 	if j == nil || !j.active() {
-		return web.NotFound("the job %s is not in progress on this controller", id)
+		return api.NotFound("the job %s is not in progress on this controller", id)
 	}
 	return d.runner.stop(ctx, j)
 }
@@ -46,9 +46,9 @@ func (d *Daemon) Stop(ctx context.Context, cluster string) (err error) {
 		return err
 	}
 	if len(active) == 0 && !requested {
-		if err := d.StopUpgrade(ctx, cluster); !errors.Is(err, web.ErrNotFound) {
+		if err := d.StopUpgrade(ctx, cluster); !errors.Is(err, api.ErrNotFound) {
 			return err
 		}
 	}
-	return web.NotFound("no job of %s is active", cluster)
+	return api.NotFound("no job of %s is active", cluster)
 }

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/provisioner/web/dashboard"
 )
 
@@ -64,7 +64,7 @@ func TestAutomaticWorkWaitsForAJobOfAnotherKind(t *testing.T) {
 		s := newSite(t, openState(t), versions("g1", good), done)
 		s.defragment()
 		s.Apply(versions("g2", bad))
-		if err := s.Stop(t.Context(), ""); !errors.Is(err, web.ErrNotFound) {
+		if err := s.Stop(t.Context(), ""); !errors.Is(err, api.ErrNotFound) {
 			t.Errorf("a stop without a cluster: %v", err)
 		}
 		s.expect("beside the job", "", 0)
@@ -79,11 +79,11 @@ func TestI16APlanThatAnotherJobHasBlockedConfirmsNothingAfterThatJob(t *testing.
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, openState(t), versions("g1", good), done)
 		s.defragment()
-		request := web.UpgradeRequest{Cluster: "demo", To: bad}
+		request := api.UpgradeRequest{Cluster: "demo", To: bad}
 		blocked, err := s.PlanUpgrade(t.Context(), request)
 		must(t, errors.Join(err, s.StopJob(t.Context(), "D1")))
 		request.Digest = blocked.Digest
-		if _, err := s.StartUpgrade(t.Context(), request); !errors.Is(err, web.ErrPlanChanged) {
+		if _, err := s.StartUpgrade(t.Context(), request); !errors.Is(err, api.ErrPlanChanged) {
 			t.Errorf("the start with the blocked plan's digest: %v", err)
 		}
 	})
@@ -95,9 +95,9 @@ func TestAnInstallationWithoutNodesRunsBesideAnotherJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, openState(t), versions("g1", good), done)
 		s.defragment()
-		answer, err := s.Plan(t.Context(), web.RunRequest{Cluster: "demo"})
+		answer, err := s.Plan(t.Context(), api.RunRequest{Cluster: "demo"})
 		must(t, err)
-		_, err = s.Start(t.Context(), web.RunRequest{Cluster: "demo", Digest: answer.Digest})
+		_, err = s.Start(t.Context(), api.RunRequest{Cluster: "demo", Digest: answer.Digest})
 		must(t, err)
 		time.Sleep(time.Minute)
 		if runs, err := s.Runs(t.Context()); err != nil || len(runs) != 1 || runs[0].Finished.IsZero() || runs[0].Error != "" {

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // KernelLog reads the newest lines of the kernel log from a node.
@@ -25,11 +25,11 @@ func (d *Daemon) KernelLog(ctx context.Context, cluster, node string) ([]string,
 	}
 	host := cmp.Or(record.Address, n.IP)
 	if host == "" {
-		return nil, web.Unavailable(errors.New("the node's address is not known yet"), "retry when it has booted")
+		return nil, api.Unavailable(errors.New("the node's address is not known yet"), "retry when it has booted")
 	}
 	lines, err := l.controller.KernelLog(ctx, n, host)
 	if err != nil {
-		return nil, web.Unavailable(fmt.Errorf("read the kernel log of the node: %w", err), "retry when its Talos API responds; in maintenance mode, this needs Talos 1.13 or later")
+		return nil, api.Unavailable(fmt.Errorf("read the kernel log of the node: %w", err), "retry when its Talos API responds; in maintenance mode, this needs Talos 1.13 or later")
 	}
 	return lines, nil
 }

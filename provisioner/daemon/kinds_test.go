@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func TestAnInterruptedRolloutNamesTheCommandThatContinuesIt(t *testing.T) {
@@ -32,7 +32,7 @@ func TestAConfigChangeIsNeverAnnouncedAsAnUpgrade(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, openState(t), versions("g1", good, good), done)
-		request := web.UpgradeRequest{Cluster: "demo", Config: true}
+		request := api.UpgradeRequest{Cluster: "demo", Config: true}
 		s.queue.wait(&requestedUpgrade{Request: request, Run: "C1"}, nil, time.Now())
 		for _, err := range []error{nil, rollout.ErrFailed, rollout.ErrWithdrawn} {
 			s.reconciler.announceEnd(request, rollout.Result{Run: "C1", Software: "config"}, err)

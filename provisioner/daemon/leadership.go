@@ -6,9 +6,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // leading is one period in which the daemon leads its site. Only then does it serve machines and work on
@@ -43,7 +43,7 @@ func (l *leading) wake() {
 var errLost = errors.New("site leadership was lost")
 
 // refuseLost is the answer to a request that came while the leadership was lost.
-func refuseLost() error { return web.Unavailable(errLost, "retry in a few seconds") }
+func refuseLost() error { return api.Unavailable(errLost, "retry in a few seconds") }
 
 // siteLeadership says whether the daemon leads its site.
 type siteLeadership struct {
@@ -88,7 +88,7 @@ func (sl *siteLeadership) leader() (*leading, error) {
 	sl.mu.Lock()
 	defer sl.mu.Unlock()
 	if sl.leading == nil {
-		return nil, web.Unavailable(errors.New("this controller is not managing nodes now: it "+sl.standby), "use the controller that leads the site, or wait until this one does")
+		return nil, api.Unavailable(errors.New("this controller is not managing nodes now: it "+sl.standby), "use the controller that leads the site, or wait until this one does")
 	}
 	return sl.leading, nil
 }

@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon/controllers"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // leaseAPI is the Kubernetes API of the cluster demo.
@@ -118,7 +118,7 @@ func submitting(ctx context.Context, o *Own) error {
 
 func planningUpgrade(nodes string) func(context.Context, *Own) error {
 	return func(ctx context.Context, o *Own) error {
-		_, err := o.PlanUpgrade(ctx, web.UpgradeRequest{Cluster: "demo", To: bad, Nodes: nodes})
+		_, err := o.PlanUpgrade(ctx, api.UpgradeRequest{Cluster: "demo", To: bad, Nodes: nodes})
 		return err
 	}
 }
@@ -126,10 +126,10 @@ func planningUpgrade(nodes string) func(context.Context, *Own) error {
 func TestOnlyAChangeFromAnotherStateIsRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		api := newLeaseAPI()
-		api.serve(t, openState(t), "berlin")
+		kube := newLeaseAPI()
+		kube.serve(t, openState(t), "berlin")
 		installsNothing := func(ctx context.Context, o *Own) error {
-			_, err := o.Plan(ctx, web.RunRequest{Cluster: "demo"})
+			_, err := o.Plan(ctx, api.RunRequest{Cluster: "demo"})
 			return err
 		}
 		for name, c := range map[string]struct {
@@ -145,7 +145,7 @@ func TestOnlyAChangeFromAnotherStateIsRefused(t *testing.T) {
 			"an installation without work":     {Boots, false, installsNothing, ""},
 			"an emergency":                     {Works, true, submitting, ""},
 		} {
-			o := api.options(t, openState(t))
+			o := kube.options(t, openState(t))
 			o.IgnoreController = c.ignore
 			if got := managingHost(t, o, c.duty, c.command); got != c.want {
 				t.Errorf("%s: refused for %q, want %q", name, got, c.want)
@@ -157,8 +157,8 @@ func TestOnlyAChangeFromAnotherStateIsRefused(t *testing.T) {
 				t.Errorf("%s: the refusal left the history %+v, %v", name, history, err)
 			}
 		}
-		if len(api.leases) != 1 {
-			t.Errorf("a command has written a Lease: %+v", api.leases)
+		if len(kube.leases) != 1 {
+			t.Errorf("a command has written a Lease: %+v", kube.leases)
 		}
 	})
 }

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // manualJobs makes the removals, wipes and restores.
@@ -30,13 +30,13 @@ type manualJob[R any, Op operation, Info any] struct {
 }
 
 // plan returns a planned operation. busy is the answer that start would give because of another job, or nil.
-func (k manualJob[R, Op, Info]) plan(ctx context.Context, mj *manualJobs, cluster string, r R) (op Op, busy *web.Error, err error) {
+func (k manualJob[R, Op, Info]) plan(ctx context.Context, mj *manualJobs, cluster string, r R) (op Op, busy *api.Error, err error) {
 	if _, err := mj.leadership.leader(); err != nil {
 		return op, nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if op, err = k.build(mj, ctx, r, web.Caller(ctx)); err != nil {
+	if op, err = k.build(mj, ctx, r, api.Caller(ctx)); err != nil {
 		return op, nil, err
 	}
 	busy, err = mj.runner.preview(ctx, cluster, op)
@@ -45,7 +45,7 @@ func (k manualJob[R, Op, Info]) plan(ctx context.Context, mj *manualJobs, cluste
 
 func (k manualJob[R, Op, Info]) start(ctx context.Context, mj *manualJobs, digest string, r R) (none Info, _ error) {
 	j, err := mj.runner.submit(ctx, digest, func(running context.Context, _ *leading) (*job, error) {
-		op, err := k.build(mj, running, r, web.Caller(ctx))
+		op, err := k.build(mj, running, r, api.Caller(ctx))
 		return &job{op: op}, err
 	})
 	if err != nil {

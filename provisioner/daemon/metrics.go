@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -189,7 +190,7 @@ func (m metrics) suspensions(to chan<- prometheus.Metric, gauge setGauge) {
 // ages returns how long the nodes of active runs have been in their states. The result has the longest
 // time for each cluster and state.
 func ages(records []store.Node, plans map[string]install.Plan, now time.Time) map[[2]string]time.Duration {
-	goals := map[[3]string]install.Goal{} // by run, cluster and node
+	goals := map[[3]string]api.Goal{} // by run, cluster and node
 	for run, plan := range plans {
 		for _, n := range plan.Nodes {
 			goals[[3]string{run, n.Cluster, n.Node}] = n.Until

@@ -6,8 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // healthHeld stands in the metrics for a held node that is not healthy, so that no alert counts it.
@@ -32,7 +32,7 @@ func (m metrics) statuses(to chan<- prometheus.Metric, gauge setGauge, nodes []i
 		if s.Health.Member {
 			health[[2]string{s.Cluster, status}]++
 		}
-		if s.Health.Member || s.Sync.Status != web.SyncUnknown {
+		if s.Health.Member || s.Sync.Status != api.SyncUnknown {
 			sync[[2]string{s.Cluster, string(s.Sync.Status)}]++
 		}
 	}
@@ -43,7 +43,7 @@ func (m metrics) statuses(to chan<- prometheus.Metric, gauge setGauge, nodes []i
 		for _, status := range []lifecycle.Health{lifecycle.Healthy, lifecycle.Degraded, lifecycle.Down, lifecycle.Progressing, lifecycle.HealthUnknown, healthHeld} {
 			gauge(m.health, float64(health[[2]string{cluster, string(status)}]), cluster, string(status))
 		}
-		for _, status := range []web.SyncStatus{web.Synced, web.OutOfSync, web.SyncPending, web.SyncUnknown} {
+		for _, status := range []api.SyncStatus{api.Synced, api.OutOfSync, api.SyncPending, api.SyncUnknown} {
 			gauge(m.sync, float64(sync[[2]string{cluster, string(status)}]), cluster, string(status))
 		}
 	}
@@ -83,7 +83,7 @@ func (m verdictMetrics) collect(d *Daemon, to chan<- prometheus.Metric, gauge se
 		to <- prometheus.NewInvalidMetric(m.health, err)
 	}
 	for _, h := range all {
-		for _, status := range []web.ClusterStatus{web.ClusterHealthy, web.ClusterUnhealthy, web.ClusterProgressing, web.ClusterUnknown} {
+		for _, status := range []api.ClusterStatus{api.ClusterHealthy, api.ClusterUnhealthy, api.ClusterProgressing, api.ClusterUnknown} {
 			gauge(m.health, truth(h.Status == status), h.Cluster, string(status))
 		}
 		gauge(m.faulty, float64(len(h.ListHardwareFaults())), h.Cluster)

@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -77,10 +78,10 @@ func TestTheLongestStayInAStateIsTold(t *testing.T) {
 	now := time.Now()
 	plans := map[string]install.Plan{
 		"1": {Nodes: []install.PlanNode{
-			{Cluster: "demo", Node: "a", Until: install.UntilReady}, {Cluster: "demo", Node: "b", Until: install.UntilReady},
-			{Cluster: "demo", Node: "c", Until: install.UntilMaintenance}, {Cluster: "demo", Node: "d", Until: install.UntilConfigured},
-			{Cluster: "demo", Node: "e", Until: install.UntilReady}, {Cluster: "demo", Node: "f", Until: install.UntilReady},
-			{Cluster: "demo", Node: "g", Until: install.UntilReady},
+			{Cluster: "demo", Node: "a", Until: api.UntilReady}, {Cluster: "demo", Node: "b", Until: api.UntilReady},
+			{Cluster: "demo", Node: "c", Until: api.UntilMaintenance}, {Cluster: "demo", Node: "d", Until: api.UntilConfigured},
+			{Cluster: "demo", Node: "e", Until: api.UntilReady}, {Cluster: "demo", Node: "f", Until: api.UntilReady},
+			{Cluster: "demo", Node: "g", Until: api.UntilReady},
 		}},
 	}
 	at := func(node, run, state string, age time.Duration) store.Node {

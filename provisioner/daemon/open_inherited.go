@@ -7,13 +7,12 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/wording"
-	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file reads the unfinished jobs of earlier releases, which stored no list. Such a release dropped a job when another one
@@ -75,19 +74,19 @@ func (s earlierState) findRolloutOrWipe(cluster string, begun rollout.Run) (entr
 		return entry, true
 	case kind.Removes && s.suspended && s.newest.Target != "":
 		entry.Nodes = s.newest.Target
-		entry.Command = commandline.OfRemoval(web.RemovalRequest{Cluster: cluster, Node: entry.Nodes})
+		entry.Command = api.RemovalCommand(api.RemovalRequest{Cluster: cluster, Node: entry.Nodes})
 		entry.Overtaken = true // its flags are unknown
 		return entry, true
 	case started == nil, started.Run != entry.Run, started.Automatic, begun.ID == entry.Run:
 		return entry, false
 	}
-	var request web.UpgradeRequest
+	var request api.UpgradeRequest
 	entry.Request = started.Request
 	if json.Unmarshal(entry.Request, &request) != nil {
 		return entry, false
 	}
 	request.Cluster = cluster
-	entry.Command = commandline.OfRollout(kind, request)
+	entry.Command = api.RolloutCommand(kind, request)
 	return entry, s.newest.Outcome == store.PastStopped && s.suspended
 }
 
@@ -98,7 +97,7 @@ func (oj *openJobs) readInheritedInstall(cluster string, s earlierState) (entry 
 	if err != nil || !isUnfinished || !isNewest || wasGivenUp || run.Automatic {
 		return entry, false, err
 	}
-	request := web.RunRequest{Until: run.Until, MaxFailures: run.MaxFailures, AllAtOnce: run.AllAtOnce}
+	request := api.RunRequest{Until: run.Until, MaxFailures: run.MaxFailures, AllAtOnce: run.AllAtOnce}
 	if job := s.record.Job; job != nil && job.Run == run.ID {
 		if err := json.Unmarshal(job.Request, &request); err != nil {
 			return entry, false, err

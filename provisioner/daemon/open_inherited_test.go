@@ -10,9 +10,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // earlierRelease writes what 2df39ccf has stored.
@@ -110,7 +110,7 @@ func TestI29OnlyTheJobsThatAnEarlierReleaseStillHadAreOpen(t *testing.T) {
 					t.Fatalf("the open job (-want +got):\n%s", diff)
 				}
 				_, err = d.AbandonJob(t.Context(), "demo", "J1")
-				if wasOpen := len(plan.Open) > 0; wasOpen == errors.Is(err, web.ErrNotFound) {
+				if wasOpen := len(plan.Open) > 0; wasOpen == errors.Is(err, api.ErrNotFound) {
 					t.Errorf("to give it up: %v", err)
 				}
 				if plan, err = d.PlanResume(t.Context(), "demo"); err != nil || len(plan.Open) > 0 {

@@ -7,11 +7,9 @@ import (
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/api/commandline"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/record"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file keeps track of the nodes that an open installation has left.
@@ -102,7 +100,7 @@ func sharesNode(entry record.OpenJob, names map[string]bool) bool {
 // narrowInstall returns an entry whose request and command name what is left, by the present names of the machines (I11). It has
 // no nodes if the inventory no longer has any.
 func (oj *openJobs) narrowInstall(cluster string, entry record.OpenJob) (record.OpenJob, error) {
-	var request web.RunRequest
+	var request api.RunRequest
 	if err := json.Unmarshal(entry.Request, &request); err != nil {
 		return entry, err
 	}
@@ -118,7 +116,7 @@ func (oj *openJobs) narrowInstall(cluster string, entry record.OpenJob) (record.
 	if len(wiped) == 0 {
 		request.WipeDataDisks = "" // it is invalid alone
 	}
-	entry.Command = commandline.OfInstall(request)
+	entry.Command = api.InstallCommand(request)
 	entry.Request, err = json.Marshal(request)
 	return entry, err
 }
@@ -140,7 +138,7 @@ func (oj *openJobs) listNodesLeft(g source.Generation, cluster string, entry rec
 			return nil, nil, err
 		}
 
-		onlyLacksBoot := target.Emptied && last.InFirmware && install.Cause(last.Cause) == install.CauseNotInstalled
+		onlyLacksBoot := target.Emptied && last.InFirmware && api.Cause(last.Cause) == api.CauseNotInstalled
 		if !onlyLacksBoot {
 			isWiped[target.Node] = true
 			wiped = append(wiped, name)

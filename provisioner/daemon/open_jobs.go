@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // openJobs keeps the list of open jobs in each cluster's record (I29). The list is only in the state, which other controllers share.
@@ -85,7 +85,7 @@ func replaceOrders(c *record.Cluster, entry record.OpenJob) record.OpenJob {
 
 // coversSelection reports whether a rollout selects all nodes of an earlier one.
 func coversSelection(later, earlier record.OpenJob) bool {
-	var now, before web.UpgradeRequest
+	var now, before api.UpgradeRequest
 	if json.Unmarshal(later.Request, &now) != nil || json.Unmarshal(earlier.Request, &before) != nil {
 		return false
 	}
@@ -198,7 +198,7 @@ func (oj *openJobs) listStopped(cluster string, c record.Cluster) ([]record.Open
 	}
 	var stopped []record.OpenJob
 	for _, entry := range c.Open {
-		isRunning := slices.ContainsFunc(history, func(j web.Job) bool { return j.ID == entry.Run && j.Outcome == store.PastRunning })
+		isRunning := slices.ContainsFunc(history, func(j api.Job) bool { return j.ID == entry.Run && j.Outcome == store.PastRunning })
 		isQueued := entry.IsRollout() && oj.queue.findRequest(cluster) != nil
 		isForeign := entry.Kind == record.KindInstall && entry.Site != oj.opts.Site
 		if isRunning || isQueued || isForeign {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
@@ -15,7 +16,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file closes the jobs whose result only the nodes themselves show (I29). A failure is only logged, because the job then
@@ -35,7 +35,7 @@ func observeNodes(ctx context.Context, l *leading, g source.Generation, name str
 
 // isRunningMember is false for a node that the plan objects to, and for one that an interrupted run has to finish.
 func isRunningMember(n install.PlanNode) bool {
-	settled := []install.Action{install.ActionDone, install.ActionFollow, install.ActionSkip}
+	settled := []api.Action{api.ActionDone, api.ActionFollow, api.ActionSkip}
 
 	return n.RunsInstallation() && slices.Contains(settled, n.Action)
 }
@@ -44,7 +44,7 @@ func isRunningMember(n install.PlanNode) bool {
 func (o *installOp) findMembers(ctx context.Context) (members []string) {
 	configured := map[string]bool{}
 	for _, n := range slices.Concat(o.summary.Failed, o.summary.Held) {
-		configured[n.Name] = install.Cause(n.Cause) == install.CauseConfigured && n.Attempts > 0 && !n.Reinstall
+		configured[n.Name] = api.Cause(n.Cause) == api.CauseConfigured && n.Attempts > 0 && !n.Reinstall
 	}
 
 	g := o.installer.inventory.newestGeneration()
@@ -64,7 +64,7 @@ func (o *installOp) findMembers(ctx context.Context) (members []string) {
 
 // settleHealthy takes the nodes that a probe has found healthy out of the installations that have given them up. health is by
 // the IDs of the nodes.
-func (oj *openJobs) settleHealthy(health map[string]web.NodeHealth, isBusy func(cluster string) bool) error {
+func (oj *openJobs) settleHealthy(health map[string]api.NodeHealth, isBusy func(cluster string) bool) error {
 	records, err := oj.opts.Store.Clusters()
 	if err != nil {
 		return err
@@ -84,7 +84,7 @@ func (oj *openJobs) settleHealthy(health map[string]web.NodeHealth, isBusy func(
 	return nil
 }
 
-func (oj *openJobs) settleHealthyOf(name string, health map[string]web.NodeHealth) error {
+func (oj *openJobs) settleHealthyOf(name string, health map[string]api.NodeHealth) error {
 	_, isInterrupted, err := oj.opts.Store.UnfinishedRun(name, oj.opts.Site)
 	if err != nil || isInterrupted { // only an open job lets an operator continue or end that run
 		return err
@@ -98,8 +98,8 @@ func (oj *openJobs) settleHealthyOf(name string, health map[string]web.NodeHealt
 	recovered := map[string]bool{}
 	for _, n := range nodes {
 		isHealthy := health[name+"/"+n.Name].Status == lifecycle.Healthy
-		lacksWorkloads := install.Cause(n.Cause) == install.CauseWorkloads // no probe looks at them
-		recovered[n.Name] = isHealthy && install.State(n.State).GivenUp() && !lacksWorkloads
+		lacksWorkloads := api.Cause(n.Cause) == api.CauseWorkloads // no probe looks at them
+		recovered[n.Name] = isHealthy && lifecycle.State(n.State).GivenUp() && !lacksWorkloads
 	}
 
 	return oj.updateList(name, func(c *record.Cluster, _ rollout.Run) {
@@ -179,7 +179,7 @@ func hasComparableResult(entry record.OpenJob) bool {
 }
 
 func (oj *openJobs) isFulfilled(ctx context.Context, l *leading, name string, entry record.OpenJob) (bool, error) {
-	var request web.UpgradeRequest
+	var request api.UpgradeRequest
 	if err := json.Unmarshal(entry.Request, &request); err != nil {
 		return false, err
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/record"
@@ -115,11 +116,11 @@ func (s orderScope) includes(planned install.PlanNode) bool {
 	switch {
 	case isTouched(planned):
 		return true
-	case planned.Action == install.ActionSkip: // with install: true, it is left to another site
+	case planned.Action == api.ActionSkip: // with install: true, it is left to another site
 		return planned.Reinstall && !node.Install
 	case planned.Reinstall:
 		return true
-	case planned.Action == install.ActionDone, planned.RunsInstallation(), s.awaited[planned.Node]:
+	case planned.Action == api.ActionDone, planned.RunsInstallation(), s.awaited[planned.Node]:
 		return false
 	}
 

@@ -7,11 +7,12 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file finds out whether the machine of a reinstallation has an installation that is newer than the order (I29). It compares
@@ -54,7 +55,7 @@ func (oj *openJobs) readTargets(cluster string, entries []record.OpenJob) (map[j
 	g := oj.inventory.newestGeneration()
 	all := map[jobTarget]targetProgress{}
 	for _, entry := range reinstalls {
-		var request web.RunRequest
+		var request api.RunRequest
 		if err := json.Unmarshal(entry.Request, &request); err != nil {
 			return nil, err
 		}
@@ -70,8 +71,8 @@ func (oj *openJobs) readTargets(cluster string, entries []record.OpenJob) (map[j
 				return nil, err
 			}
 
-			progress := facts.judge(target, install.Goal(request.Until))
-			isDone := progress.reinstalled && !install.State(facts.record.State).GivenUp()
+			progress := facts.judge(target, api.Goal(request.Until))
+			isDone := progress.reinstalled && !lifecycle.State(facts.record.State).GivenUp()
 			progress.finishedByOtherJob = isDone && !isInterrupted && facts.record.Run != entry.Run
 			all[keyOfTarget(entry, target)] = progress
 		}
@@ -126,11 +127,11 @@ func (f targetFacts) withMachine(state *store.Store, found machines.Found) (_ ta
 }
 
 // judge keeps what was seen earlier, because each job replaces the record of its nodes. until is the goal that the order has named.
-func (f targetFacts) judge(target record.Target, until install.Goal) targetProgress {
+func (f targetFacts) judge(target record.Target, until api.Goal) targetProgress {
 	progress := targetProgress{name: f.name}
 
 	// Such a node looks like a running member, but only another wipe corrects it.
-	isWrong := install.Cause(f.record.Cause) == install.CauseInstalledDiffers
+	isWrong := api.Cause(f.record.Cause) == api.CauseInstalledDiffers
 	progress.emptied = !isWrong && (target.Emptied || f.wasEmptied || f.showsInstallationGone())
 
 	isUp := isBroughtBack(f.record, until)
@@ -165,25 +166,25 @@ func (f targetFacts) showsInstallationGone() bool {
 }
 
 func hasBootedInstallation(n store.Node) bool {
-	if !install.State(n.State).GivenUp() {
-		return install.Ended(n, install.Goal(n.Goal))
+	if !lifecycle.State(n.State).GivenUp() {
+		return install.Ended(n, api.Goal(n.Goal))
 	}
 
-	afterBoot := []install.Cause{install.CauseBootstrap, install.CauseNotReady, install.CauseWorkloads}
+	afterBoot := []api.Cause{api.CauseBootstrap, api.CauseNotReady, api.CauseWorkloads}
 
-	return slices.Contains(afterBoot, install.Cause(n.Cause))
+	return slices.Contains(afterBoot, api.Cause(n.Cause))
 }
 
 // isBroughtBack reports whether a job has taken a node as far as an order wanted it. It may have data again from then on.
-func isBroughtBack(n store.Node, until install.Goal) bool {
-	if install.State(n.State).GivenUp() {
-		return install.Cause(n.Cause) == install.CauseWorkloads
+func isBroughtBack(n store.Node, until api.Goal) bool {
+	if lifecycle.State(n.State).GivenUp() {
+		return api.Cause(n.Cause) == api.CauseWorkloads
 	}
 
-	stopsEarlier := install.Goal(n.Until) == install.UntilMaintenance && until != install.UntilMaintenance
+	stopsEarlier := api.Goal(n.Until) == api.UntilMaintenance && until != api.UntilMaintenance
 	if stopsEarlier && !n.Reinstall {
 		return false
 	}
 
-	return install.Ended(n, install.Goal(n.Goal))
+	return install.Ended(n, api.Goal(n.Goal))
 }

@@ -9,12 +9,12 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // orderedSite has one node, n1, and an open job for it. It stores what 6596b799 did.
@@ -24,7 +24,7 @@ type orderedSite struct {
 	machine store.Machine
 }
 
-func newOrderedSite(t *testing.T, configuredBy string, request web.RunRequest) *orderedSite {
+func newOrderedSite(t *testing.T, configuredBy string, request api.RunRequest) *orderedSite {
 	t.Helper()
 
 	state := openState(t)
@@ -81,7 +81,7 @@ func (s *orderedSite) storeWork(n store.Node) {
 }
 
 func (s *orderedSite) probeHealthy() {
-	health := map[string]web.NodeHealth{"demo/n1": {Status: lifecycle.Healthy}}
+	health := map[string]api.NodeHealth{"demo/n1": {Status: lifecycle.Healthy}}
 	must(s.t, s.d.open.settleHealthy(health, func(string) bool { return false }))
 }
 
@@ -109,10 +109,10 @@ func TestI29AReinstallationIsDoneWhenItsMachineHasANewerInstallation(t *testing.
 		bootedOver = store.Node{Run: "J2", State: "Installed", Goal: "installed", ConfiguredBy: "J0", Attempts: 1}
 		installed  = store.Node{Run: "J2", State: "Ready", ConfiguredBy: "J2", SeenInMaintenance: true}
 		fetched    = store.Node{Run: "J2", State: "Ready", ConfiguredBy: "J2", Attempts: 1}
-		emptied    = store.Node{Run: "J1", State: "Failed", Cause: string(install.CauseInstallDisk), Reinstall: true, SeenInMaintenance: true}
+		emptied    = store.Node{Run: "J1", State: "Failed", Cause: string(api.CauseInstallDisk), Reinstall: true, SeenInMaintenance: true}
 		parked     = store.Node{Run: "J2", State: "Maintenance", Goal: "maintenance", Until: "maintenance", SeenInMaintenance: true}
-		inPOST     = store.Node{Run: "J1", State: "Failed", Cause: string(install.CauseNotInstalled), InFirmware: true, Reinstall: true, ConfiguredBy: "J1"}
-		different  = store.Node{Run: "J1", State: "Failed", Cause: string(install.CauseInstalledDiffers), Reinstall: true, ConfiguredBy: "J1"}
+		inPOST     = store.Node{Run: "J1", State: "Failed", Cause: string(api.CauseNotInstalled), InFirmware: true, Reinstall: true, ConfiguredBy: "J1"}
+		different  = store.Node{Run: "J1", State: "Failed", Cause: string(api.CauseInstalledDiffers), Reinstall: true, ConfiguredBy: "J1"}
 	)
 
 	for name, tt := range map[string]struct {
@@ -137,7 +137,7 @@ func TestI29AReinstallationIsDoneWhenItsMachineHasANewerInstallation(t *testing.
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newOrderedSite(t, tt.configuredBy, web.RunRequest{Reinstall: "n1", Until: tt.until})
+			s := newOrderedSite(t, tt.configuredBy, api.RunRequest{Reinstall: "n1", Until: tt.until})
 
 			for _, n := range tt.work {
 				s.storeWork(n)
@@ -152,7 +152,7 @@ func TestI29AReinstallationIsDoneWhenItsMachineHasANewerInstallation(t *testing.
 
 func TestI15AServerThatReplacesATargetIsInstalledWithoutItsWipe(t *testing.T) {
 	t.Parallel()
-	s := newOrderedSite(t, "J0", web.RunRequest{Reinstall: "n1"})
+	s := newOrderedSite(t, "J0", api.RunRequest{Reinstall: "n1"})
 
 	s.rackServer("M2")
 	before := s.readLeft()
@@ -167,7 +167,7 @@ func TestI15AServerThatReplacesATargetIsInstalledWithoutItsWipe(t *testing.T) {
 
 func TestI29AReinstallationStaysOpenForANewMainboardThatBootsTheOldDisk(t *testing.T) {
 	t.Parallel()
-	s := newOrderedSite(t, "J0", web.RunRequest{Reinstall: "n1"})
+	s := newOrderedSite(t, "J0", api.RunRequest{Reinstall: "n1"})
 
 	s.rackServer("M2")
 	s.storeWork(store.Node{Run: "J2", State: "Ready", ConfiguredBy: "J2"})
@@ -183,7 +183,7 @@ func TestI29AReinstallationStaysOpenForANewMainboardThatBootsTheOldDisk(t *testi
 
 func TestI29ANewMainboardDoesNotUndoAReinstallation(t *testing.T) {
 	t.Parallel()
-	s := newOrderedSite(t, "J0", web.RunRequest{Reinstall: "n1"})
+	s := newOrderedSite(t, "J0", api.RunRequest{Reinstall: "n1"})
 	s.storeWork(store.Node{Run: "J1", State: "Ready", ConfiguredBy: "J1", Reinstall: true, Attempts: 1})
 
 	s.rackServer("M2")
@@ -202,15 +202,15 @@ func TestI29AProbeEndsAnInstallationThatHasGivenUpAHealthyNode(t *testing.T) {
 		record    store.Node
 		want      string
 	}{
-		"a member":             {"", store.Node{State: "Held", Cause: string(install.CauseConfigured), ConfiguredBy: "J0"}, "nothing"},
-		"a late node":          {"n1", store.Node{State: "Failed", Cause: string(install.CauseNotReady), ConfiguredBy: "J1"}, "nothing"},
-		"the old installation": {"n1", store.Node{State: "Held", Cause: string(install.CauseHeld), ConfiguredBy: "J0"}, "wipe"},
-		"a missing workload":   {"n1", store.Node{State: "Failed", Cause: string(install.CauseWorkloads), ConfiguredBy: "J1"}, "install"},
+		"a member":             {"", store.Node{State: "Held", Cause: string(api.CauseConfigured), ConfiguredBy: "J0"}, "nothing"},
+		"a late node":          {"n1", store.Node{State: "Failed", Cause: string(api.CauseNotReady), ConfiguredBy: "J1"}, "nothing"},
+		"the old installation": {"n1", store.Node{State: "Held", Cause: string(api.CauseHeld), ConfiguredBy: "J0"}, "wipe"},
+		"a missing workload":   {"n1", store.Node{State: "Failed", Cause: string(api.CauseWorkloads), ConfiguredBy: "J1"}, "install"},
 		"a hook that is owed":  {"n1", store.Node{State: "Ready", ConfiguredBy: "J1"}, "install"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newOrderedSite(t, "J0", web.RunRequest{Reinstall: tt.reinstall})
+			s := newOrderedSite(t, "J0", api.RunRequest{Reinstall: tt.reinstall})
 			tt.record.Run = "J1"
 			s.storeWork(tt.record)
 
@@ -225,7 +225,7 @@ func TestI29AProbeEndsAnInstallationThatHasGivenUpAHealthyNode(t *testing.T) {
 
 func TestI29AJobWhoseLastNodeIsDeletedSparesNothing(t *testing.T) {
 	t.Parallel()
-	s := newOrderedSite(t, "J0", web.RunRequest{Reinstall: "n1"})
+	s := newOrderedSite(t, "J0", api.RunRequest{Reinstall: "n1"})
 	must(t, s.d.open.updateList("demo", func(c *record.Cluster, _ rollout.Run) {
 		c.Open[0].Targets[0].Reinstalled = true
 		c.Open[0].Nodes = "deleted"

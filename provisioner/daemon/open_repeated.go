@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -48,7 +49,7 @@ func (in *installer) spareReinstalled(ctx context.Context, l *leading, g source.
 	}
 
 	for _, n := range observed {
-		isInstalledAndOff := n.Cause == install.CauseConfigured && n.Power == string(bmc.Off)
+		isInstalledAndOff := n.Cause == api.CauseConfigured && n.Power == string(bmc.Off)
 		if isRunningMember(n) || isInstalledAndOff {
 			spared[n.Node] = emptied[n.Node]
 		}
@@ -151,7 +152,7 @@ func (oj *openJobs) findOrders(g source.Generation, request install.Request) (ma
 // keepOrder returns nil for a machine that the job itself has installed wrongly, because only another wipe corrects that.
 func (oj *openJobs) keepOrder(cluster, name string, order install.Order) (*install.Order, error) {
 	last, _, err := oj.opts.Store.Node(cluster, name)
-	if err != nil || install.Cause(last.Cause) == install.CauseInstalledDiffers {
+	if err != nil || api.Cause(last.Cause) == api.CauseInstalledDiffers {
 		return nil, err
 	}
 

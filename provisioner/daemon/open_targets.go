@@ -9,11 +9,11 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file ties an open job to the machines that it was ordered to wipe (I11).
@@ -120,8 +120,8 @@ func refuseOtherMachine(cluster string, open record.OpenJob, nodes []inventory.N
 	default:
 		change = "was deleted"
 	}
-	return &web.Error{
-		Code:    web.CodePlanChanged,
+	return &api.Error{
+		Code:    api.CodePlanChanged,
 		Message: fmt.Sprintf("refused, and nothing was touched: since the %s of %s began, its file %s", open.Kind, open.Nodes, change),
 		Hint:    fmt.Sprintf("revert that change, or give up the %s with `%s`", open.Kind, kinds.GiveUpCommand(cluster, open.Run)),
 	}
@@ -129,12 +129,12 @@ func refuseOtherMachine(cluster string, open record.OpenJob, nodes []inventory.N
 
 // refuseOtherRemoval keeps a forgotten flag from changing what an unfinished removal does to the disks (I16). A dead node's
 // disks are out of reach anyway.
-func (oj *openJobs) refuseOtherRemoval(r web.RemovalRequest) error {
+func (oj *openJobs) refuseOtherRemoval(r api.RemovalRequest) error {
 	open, err := oj.findNodeOrder(r.Cluster, record.KindRemoval, r.Node)
 	if err != nil || open.Request == nil || r.Dead {
 		return err
 	}
-	var ordered web.RemovalRequest
+	var ordered api.RemovalRequest
 	if err := json.Unmarshal(open.Request, &ordered); err != nil {
 		return err
 	}
@@ -148,15 +148,15 @@ func (oj *openJobs) refuseOtherRemoval(r web.RemovalRequest) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	return &web.Error{
-		Code:    web.CodePlanChanged,
+	return &api.Error{
+		Code:    api.CodePlanChanged,
 		Message: "refused, and nothing was touched: the unfinished removal of " + r.Node + " has flags that this command lacks",
 		Hint:    fmt.Sprintf("add %s, or first give it up with `%s`", strings.Join(missing, " "), kinds.GiveUpCommand(r.Cluster, open.Run)),
 	}
 }
 
 // describeNodeOrder returns the entry of a removal or a wipe.
-func describeNodeOrder[R web.RemovalRequest | web.WipeRequest](kind string, target record.Target, request R, command string) (record.OpenJob, bool, error) {
+func describeNodeOrder[R api.RemovalRequest | api.WipeRequest](kind string, target record.Target, request R, command string) (record.OpenJob, bool, error) {
 	text, err := json.Marshal(request)
 	return record.OpenJob{Kind: kind, Nodes: target.Node, Targets: []record.Target{target}, Request: text, Command: command}, true, err
 }

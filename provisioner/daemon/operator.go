@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Nodes returns the last known states of the nodes of a cluster. An empty cluster means all clusters.
@@ -60,7 +60,7 @@ func (d *Daemon) Release(_ context.Context, cluster, node string) error {
 	}
 	found, err := machines.Release(d.opts.Store, n)
 	if err == nil && !found {
-		return web.NotFound("%s/%s is not on hold", cluster, node)
+		return api.NotFound("%s/%s is not on hold", cluster, node)
 	}
 	d.queue.retryUpgrades() // one may wait for this node
 	d.comparisons.compareSoon(cluster)

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Own is the daemon that a command starts in its own process if no other daemon runs. It uses the
@@ -120,7 +120,7 @@ func (o *Own) leadSite(ctx context.Context) (*store.Leadership, error) {
 		return nil, ctx.Err()
 	case err != nil:
 		who, _, _ := o.opts.Store.Leader(o.opts.Site)
-		return nil, &web.Error{Code: web.CodeBusy, Message: fmt.Sprintf(
+		return nil, &api.Error{Code: api.CodeBusy, Message: fmt.Sprintf(
 			"%s leads the site %q, and only one controller can serve a network segment: connect to it with --server URL, or run this on its host",
 			cmp.Or(who, "another controller"), o.opts.Site)}
 	}

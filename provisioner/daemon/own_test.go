@@ -5,9 +5,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // attend calls command with the daemon of a command of the user ada, and returns its error.
@@ -22,16 +21,16 @@ func attend(t *testing.T, state *store.Store, h Host, duty Duty, command func(co
 }
 
 // beginUpgrade plans and starts an upgrade of the cluster demo.
-func beginUpgrade(ctx context.Context, t *testing.T, c Client) web.UpgradeInfo {
+func beginUpgrade(ctx context.Context, t *testing.T, c Client) api.UpgradeInfo {
 	t.Helper()
-	answer, err := c.PlanUpgrade(ctx, web.UpgradeRequest{Cluster: "demo"})
+	answer, err := c.PlanUpgrade(ctx, api.UpgradeRequest{Cluster: "demo"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.StartUpgrade(ctx, web.UpgradeRequest{Cluster: "demo", Digest: "another"}); !errors.Is(err, web.ErrPlanChanged) {
+	if _, err := c.StartUpgrade(ctx, api.UpgradeRequest{Cluster: "demo", Digest: "another"}); !errors.Is(err, api.ErrPlanChanged) {
 		t.Fatalf("a plan that nobody has seen: error %v", err)
 	}
-	info, err := c.StartUpgrade(ctx, web.UpgradeRequest{Cluster: "demo", Digest: answer.Digest})
+	info, err := c.StartUpgrade(ctx, api.UpgradeRequest{Cluster: "demo", Digest: answer.Digest})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,12 +47,12 @@ func interrupted(ctx context.Context) context.Context {
 func TestACommandPlansWithoutAState(t *testing.T) {
 	t.Parallel()
 	state := store.None()
-	var answer web.PlanAnswer
+	var answer api.PlanAnswer
 	err := attend(t, state, &fakeHost{state: state}, Plans, func(ctx context.Context, o *Own) (err error) {
-		answer, err = o.Plan(ctx, web.RunRequest{Cluster: "demo"})
+		answer, err = o.Plan(ctx, api.RunRequest{Cluster: "demo"})
 		return err
 	})
-	if err != nil || len(answer.Plan.Nodes) != 1 || answer.Plan.Nodes[0].Action != install.ActionSkip {
+	if err != nil || len(answer.Plan.Nodes) != 1 || answer.Plan.Nodes[0].Action != api.ActionSkip {
 		t.Errorf("plan %+v, error %v", answer.Plan, err)
 	}
 }
@@ -66,11 +65,11 @@ func TestTheInterruptedRunOfACommandIsStoppedInTheHistory(t *testing.T) {
 		}
 		return untilStopped(ctx)
 	}}
-	var info web.RunInfo
+	var info api.RunInfo
 	err := attend(t, h.state, h, Boots, func(ctx context.Context, o *Own) error {
-		answer, err := o.Plan(ctx, web.RunRequest{Cluster: "demo"})
+		answer, err := o.Plan(ctx, api.RunRequest{Cluster: "demo"})
 		if err == nil {
-			info, err = o.Start(ctx, web.RunRequest{Cluster: "demo", Digest: answer.Digest})
+			info, err = o.Start(ctx, api.RunRequest{Cluster: "demo", Digest: answer.Digest})
 		}
 		if err == nil {
 			info, err = o.Wait(interrupted(ctx), info.ID)
@@ -89,7 +88,7 @@ func TestTheInterruptedRunOfACommandIsStoppedInTheHistory(t *testing.T) {
 func TestI6NoDaemonContinuesTheInterruptedUpgradeOfACommand(t *testing.T) {
 	t.Parallel()
 	h, d := newUpgrading(t, openState(t), untilStopped)
-	var info web.UpgradeInfo
+	var info api.UpgradeInfo
 	err := attend(t, h.state, h, Works, func(ctx context.Context, o *Own) (err error) {
 		info, err = o.WaitUpgrade(interrupted(ctx), "demo", beginUpgrade(ctx, t, o).ID)
 		return err

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -29,7 +29,7 @@ func TestNodesThatAreWorkedOnAreToldWithWhatIsUsual(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	d.jobs.byID["r2"] = &job{planned: planned{past: store.Past{ID: "r2", Cluster: "demo"}}, op: &installOp{goals: map[string]install.Goal{"late": "ready", "early": "ready", "lost": "ready", "there": "maintenance", "resting": "ready"}}}
+	d.jobs.byID["r2"] = &job{planned: planned{past: store.Past{ID: "r2", Cluster: "demo"}}, op: &installOp{goals: map[string]api.Goal{"late": "ready", "early": "ready", "lost": "ready", "there": "maintenance", "resting": "ready"}}}
 	nodes, err := d.Nodes(t.Context(), "")
 	got := map[string]*store.Usual{}
 	for _, n := range nodes {

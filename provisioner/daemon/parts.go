@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // Hardware asks the BMC of a node for the parts of its machine.
@@ -19,7 +19,7 @@ func (d *Daemon) Hardware(ctx context.Context, cluster, node string) (bmc.Parts,
 	}
 	parts, err := l.controller.Hardware(ctx, n)
 	if err != nil {
-		return parts, web.Unavailable(err, "hardware details require a reachable BMC")
+		return parts, api.Unavailable(err, "hardware details require a reachable BMC")
 	}
 	return parts, nil
 }

@@ -5,20 +5,21 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/pending"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// PendingKeys implements web.Controller.
+// PendingKeys implements api.Controller.
 func (d *Daemon) PendingKeys(context.Context) (pending.Book, error) {
 	return pending.Load(d.opts.Store)
 }
 
-func pendingNodes(plan rollout.Plan) (nodes []web.PendingNode) {
+func pendingNodes(plan rollout.Plan) (nodes []api.PendingNode) {
 	for _, n := range plan.Nodes {
 		if len(n.Pending) > 0 {
-			nodes = append(nodes, web.PendingNode{Node: n.Node, Keys: n.Pending})
+			nodes = append(nodes, api.PendingNode{Node: n.Node, Keys: n.Pending})
 		}
 	}
 	return nodes
@@ -29,7 +30,7 @@ func pendingNodes(plan rollout.Plan) (nodes []web.PendingNode) {
 func installKeysFirst(candidates []candidate) []candidate {
 	i := slices.IndexFunc(candidates, func(c candidate) bool { return c.request.Config && len(c.plan.Blocked()) == 0 })
 	needed := slices.ContainsFunc(candidates, func(c candidate) bool {
-		return slices.ContainsFunc(c.plan.Findings, func(f rollout.Finding) bool { return f.Code == rollout.CodeInstallUnapplied })
+		return slices.ContainsFunc(c.plan.Findings, func(f finding.Finding) bool { return f.Code == finding.CodeInstallUnapplied })
 	})
 	if i < 0 || !needed {
 		return candidates
@@ -41,7 +42,7 @@ func installKeysFirst(candidates []candidate) []candidate {
 func withPending(message string, result rollout.Result) string {
 	var texts []string
 	for _, f := range result.Findings {
-		if f.Code == rollout.CodePending || f.Code == rollout.CodeDowntime {
+		if f.Code == finding.CodePending || f.Code == finding.CodeDowntime {
 			texts = append(texts, f.Text)
 		}
 	}

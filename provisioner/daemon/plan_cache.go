@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // A person can start a plan that was shown for planAge, if the inventory is still the same. Only the
@@ -82,20 +82,20 @@ func (pc *planCache) trackPlanning(cluster string, l *install.Looking) (done fun
 }
 
 // Planning returns the progress of the plans that are being made, sorted by cluster.
-func (d *Daemon) Planning(context.Context) ([]web.Planning, error) {
+func (d *Daemon) Planning(context.Context) ([]api.Planning, error) {
 	return d.plans.listPlanning(), nil
 }
 
-func (pc *planCache) listPlanning() []web.Planning {
+func (pc *planCache) listPlanning() []api.Planning {
 	pc.mu.Lock()
 	defer pc.mu.Unlock()
-	all := make([]web.Planning, 0, len(pc.planning))
+	all := make([]api.Planning, 0, len(pc.planning))
 	for l, cluster := range pc.planning {
-		p := web.Planning{Cluster: cluster}
+		p := api.Planning{Cluster: cluster}
 		p.Done, p.Total, p.Slow = l.Now(install.SlowBMC)
 		all = append(all, p)
 	}
-	slices.SortFunc(all, func(a, b web.Planning) int {
+	slices.SortFunc(all, func(a, b api.Planning) int {
 		return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(b.Done, a.Done))
 	})
 	return all

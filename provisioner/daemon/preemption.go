@@ -5,11 +5,12 @@ import (
 	"errors"
 
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file has the daemon's part when a config change goes before a stopped rollout of another kind (I24).
@@ -55,7 +56,7 @@ func (o *rolloutOp) noteFailedConfigs() {
 	if o.rollouts.own || o.plan.Software == rollout.SoftwareConfig {
 		return
 	}
-	hasFailed := func(node string) bool { return o.stored.records[node].State == rollout.Failed }
+	hasFailed := func(node string) bool { return o.stored.records[node].State == lifecycle.Failed }
 	digests := o.rollouts.suspender.digestConfigs(o.generation, o.plan.Cluster, hasFailed)
 	if len(digests) == 0 {
 		return
@@ -70,7 +71,7 @@ func (o *rolloutOp) noteFailedConfigs() {
 
 // refuseAutomatic is refuseSuspended for a rollout. A config change passes the suspension after a failed rollout once the inventory
 // has another config for a node that has failed (I24). The suspension lasts for all other work (I19).
-func (su *suspender) refuseAutomatic(r web.UpgradeRequest) error {
+func (su *suspender) refuseAutomatic(r api.UpgradeRequest) error {
 	refusal := su.refuseSuspended(r.Cluster)
 	if !r.Config || !errors.Is(refusal, errSuspended) {
 		return refusal

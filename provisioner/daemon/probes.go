@@ -13,12 +13,12 @@ import (
 	"github.com/talos-provision/provision/internal/fault"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/probe"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // DefaultProbeInterval is the usual Settings.ProbeInterval.
@@ -26,8 +26,8 @@ const DefaultProbeInterval = 30 * time.Second
 
 // sweep is the result of probing all nodes once. It belongs to one leadership.
 type sweep struct {
-	health   map[string]web.NodeHealth // by the node's ID
-	clusters []web.ClusterHealth
+	health   map[string]api.NodeHealth // by the node's ID
+	clusters []api.ClusterHealth
 	at       time.Time
 	// requests is how many requests for a probe it answers.
 	requests int64
@@ -60,7 +60,7 @@ func (pr *prober) probeNodes(l *leading) error {
 	p := pr.newProber()
 	p.Tell = pr.tellHealth
 	firstSweep := sync.OnceValue(time.Now)
-	p.Publish = func(health map[string]web.NodeHealth, clusters []web.ClusterHealth) {
+	p.Publish = func(health map[string]api.NodeHealth, clusters []api.ClusterHealth) {
 		pr.compareRecovered(l.swept.Swap(&sweep{health, clusters, time.Now(), seen.requests}), health, firstSweep())
 		if err := pr.open.settleHealthy(health, pr.jobs.isBusy); err != nil {
 			pr.opts.Log.Warn("the open installations could not be compared with the health of their nodes", "error", err)
@@ -159,7 +159,7 @@ func (pr *prober) tellHealth(e store.Event) error {
 
 // compareRecovered makes a comparison due for each cluster with a node that has become healthy, because the last one may lack
 // it. An event would not do: there is none for a site that was off as a whole. previous is nil after the first sweep.
-func (pr *prober) compareRecovered(previous *sweep, health map[string]web.NodeHealth, firstSweep time.Time) {
+func (pr *prober) compareRecovered(previous *sweep, health map[string]api.NodeHealth, firstSweep time.Time) {
 	comparisons := pr.comparisons.listComparisons()
 	due := map[string]bool{}
 
@@ -240,7 +240,7 @@ func (pr *prober) mayContinue(r store.Node) bool {
 func isUnderWay(r store.Node) bool {
 	state := lifecycle.State(r.State)
 	return state.Between(lifecycle.Cordoned, lifecycle.Upgraded) ||
-		state.Between(lifecycle.Identified, lifecycle.Ready) && !install.Ended(r, install.Goal(r.Goal))
+		state.Between(lifecycle.Identified, lifecycle.Ready) && !install.Ended(r, api.Goal(r.Goal))
 }
 
 const (
@@ -266,23 +266,23 @@ func (s *sweep) stale(settings Settings) bool {
 }
 
 // healthOf returns the current health of a node. l is nil unless the daemon leads.
-func (pr *prober) healthOf(l *leading, settings Settings, n inventory.Node, working bool) web.NodeHealth {
-	unknown := func(reason, message string) web.NodeHealth {
-		return web.NodeHealth{Status: lifecycle.HealthUnknown, Reason: reason, Message: message}
+func (pr *prober) healthOf(l *leading, settings Settings, n inventory.Node, working bool) api.NodeHealth {
+	unknown := func(reason, message string) api.NodeHealth {
+		return api.NodeHealth{Status: lifecycle.HealthUnknown, Reason: reason, Message: message}
 	}
 	last, whyNone := lastSweep(l, settings)
 	switch {
 	case pr.own && !l.hasSweptOnce():
-		return web.Unprobed(n.Cluster, n.Name).Health
+		return api.Unprobed(n.Cluster, n.Name).Health
 	case pr.ofAnotherSite(n):
-		return unknown(web.ReasonNotProbed, notLeading)
+		return unknown(api.ReasonNotProbed, notLeading)
 	case last == nil:
-		return unknown(web.ReasonNotProbed, whyNone)
+		return unknown(api.ReasonNotProbed, whyNone)
 	}
 	h, found := last.health[n.ID()]
 	switch {
 	case !found:
-		h = unknown(web.ReasonNotProbed, "it has not been probed yet")
+		h = unknown(api.ReasonNotProbed, "it has not been probed yet")
 	case last.stale(settings):
 		stale := unknown("Stale", staleText)
 		stale.Hint, stale.Checked, stale.Member, stale.Held = staleHint, h.Checked, h.Member, h.Held
@@ -294,11 +294,11 @@ func (pr *prober) healthOf(l *leading, settings Settings, n inventory.Node, work
 	return h
 }
 
-// Statuses implements web.Controller.
-func (d *Daemon) Statuses(_ context.Context, cluster string) ([]web.NodeStatus, error) {
+// Statuses implements api.Controller.
+func (d *Daemon) Statuses(_ context.Context, cluster string) ([]api.NodeStatus, error) {
 	settings := d.settings.get()
 	g := d.inventory.newestGeneration()
-	statuses := []web.NodeStatus{}
+	statuses := []api.NodeStatus{}
 	if g.Tree == nil {
 		return statuses, nil
 	}
@@ -321,7 +321,7 @@ func (d *Daemon) Statuses(_ context.Context, cluster string) ([]web.NodeStatus, 
 			if working[n.ID()] != probe.Idle && !isJudged && !probe.IsOffSince(health, changed[n.ID()]) {
 				health = d.prober.healthOf(l, settings, n, true)
 			}
-			statuses = append(statuses, web.NodeStatus{Cluster: n.Cluster, Node: n.Name, Health: health, Sync: syncOf(n, health)})
+			statuses = append(statuses, api.NodeStatus{Cluster: n.Cluster, Node: n.Name, Health: health, Sync: syncOf(n, health)})
 		}
 	}
 	return statuses, nil

@@ -4,23 +4,23 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func TestAnIncompleteComparisonFromBeforeTheFirstSweepIsRepeated(t *testing.T) {
 	t.Parallel()
 
 	firstSweep := time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
-	health := map[string]web.NodeHealth{"prod/node-01": {Status: lifecycle.Healthy}}
+	health := map[string]api.NodeHealth{"prod/node-01": {Status: lifecycle.Healthy}}
 
 	for name, tt := range map[string]struct {
-		comparison web.Comparison
+		comparison api.Comparison
 		isDue      bool
 	}{
-		"incomplete and older": {web.Comparison{Time: firstSweep.Add(-time.Second), Unknown: []string{"node-01"}}, true},
-		"incomplete and newer": {web.Comparison{Time: firstSweep.Add(time.Second), Unknown: []string{"node-01"}}, false},
-		"complete and older":   {web.Comparison{Time: firstSweep.Add(-time.Second)}, false},
+		"incomplete and older": {api.Comparison{Time: firstSweep.Add(-time.Second), Unknown: []string{"node-01"}}, true},
+		"incomplete and newer": {api.Comparison{Time: firstSweep.Add(time.Second), Unknown: []string{"node-01"}}, false},
+		"complete and older":   {api.Comparison{Time: firstSweep.Add(-time.Second)}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // watching returns a daemon that has just found its node n1 healthy and in sync. It does not run.
@@ -21,20 +21,20 @@ func watching(t *testing.T) *Daemon {
 	}
 	d.inventory.generation, d.leadership.leading = generation("g1", inventory.Node{Name: "n1"}), &leading{}
 	d.inventory.generation.Loaded = time.Now().Add(-24 * time.Hour)
-	d.comparisons.newest["demo"] = web.Comparison{Time: time.Now().Add(-time.Minute), Running: []web.RunningNode{{Node: "n1", TalosVersion: "v1.14.1"}}}
-	d.leadership.leading.swept.Store(&sweep{map[string]web.NodeHealth{
+	d.comparisons.newest["demo"] = api.Comparison{Time: time.Now().Add(-time.Minute), Running: []api.RunningNode{{Node: "n1", TalosVersion: "v1.14.1"}}}
+	d.leadership.leading.swept.Store(&sweep{map[string]api.NodeHealth{
 		"demo/n1": {Status: lifecycle.Healthy, Member: true, Checked: time.Now(), Power: "On", TalosVersion: "v1.14.1"},
-	}, []web.ClusterHealth{{
-		Cluster: "demo", Status: web.ClusterHealthy,
-		Etcd:         []web.EtcdSize{{Node: "n1", Size: 900, InUse: 100, Quota: 8000}, {Node: "n2", Size: 800, InUse: 200, Quota: 2000}},
-		Certificates: []web.Expiry{{Name: "etcd-ca", NotAfter: time.Unix(2e9, 0)}},
+	}, []api.ClusterHealth{{
+		Cluster: "demo", Status: api.ClusterHealthy,
+		Etcd:         []api.EtcdSize{{Node: "n1", Size: 900, InUse: 100, Quota: 8000}, {Node: "n2", Size: 800, InUse: 200, Quota: 2000}},
+		Certificates: []api.Expiry{{Name: "etcd-ca", NotAfter: time.Unix(2e9, 0)}},
 	}}, time.Now(), 0})
 	return d
 }
 
 func TestAnOldResultIsNeverShownAsCurrent(t *testing.T) {
 	t.Parallel()
-	compared := func(change func(*web.Comparison)) func(*Daemon) {
+	compared := func(change func(*api.Comparison)) func(*Daemon) {
 		return func(d *Daemon) {
 			c := d.comparisons.newest["demo"]
 			change(&c)
@@ -57,11 +57,11 @@ func TestAnOldResultIsNeverShownAsCurrent(t *testing.T) {
 			_ = d.Reload(t.Context())
 			d.leadership.leading = l
 		}, "Healthy On Unknown"},
-		"an old comparison":    {compared(func(c *web.Comparison) { c.Time = time.Now().Add(-time.Hour) }), "Healthy On Unknown"},
-		"upgraded by hand":     {compared(func(c *web.Comparison) { c.Running[0].TalosVersion = "v1.13.9" }), "Healthy On Unknown"},
-		"partly compared":      {compared(func(c *web.Comparison) { c.Running[0].Partial = true }), "Healthy On Unknown"},
-		"silent when compared": {compared(func(c *web.Comparison) { c.Running = nil }), "Healthy On Unknown"},
-		"drifted":              {compared(func(c *web.Comparison) { c.Rollouts = []web.Rollout{{Nodes: []web.RolloutNode{{Node: "n1"}}}} }), "Healthy On OutOfSync"},
+		"an old comparison":    {compared(func(c *api.Comparison) { c.Time = time.Now().Add(-time.Hour) }), "Healthy On Unknown"},
+		"upgraded by hand":     {compared(func(c *api.Comparison) { c.Running[0].TalosVersion = "v1.13.9" }), "Healthy On Unknown"},
+		"partly compared":      {compared(func(c *api.Comparison) { c.Running[0].Partial = true }), "Healthy On Unknown"},
+		"silent when compared": {compared(func(c *api.Comparison) { c.Running = nil }), "Healthy On Unknown"},
+		"drifted":              {compared(func(c *api.Comparison) { c.Rollouts = []api.Rollout{{Nodes: []api.RolloutNode{{Node: "n1"}}}} }), "Healthy On OutOfSync"},
 	} {
 		d := watching(t)
 		c.change(d)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -85,8 +86,8 @@ func (ro *rolloutRunner) checkReboots(plan rollout.Plan, ids map[string]string) 
 // countReboot charges a turn of an automatic rollout to its machine before the order that reboots it, so that it counts even
 // if the daemon dies. With the legacy API, that is the order to install. A turn that a restart interrupts may count twice.
 func (ev *eventLog) countReboot(e store.Event) {
-	orders := e.State == string(rollout.Rebooting) || e.State == string(rollout.Drained) && e.Previous == e.State
-	if !orders && e.State != string(rollout.Gated) {
+	orders := e.State == string(lifecycle.Rebooting) || e.State == string(lifecycle.Drained) && e.Previous == e.State
+	if !orders && e.State != string(lifecycle.Gated) {
 		return
 	}
 	j, active := activeJobOf[*rolloutOp](ev.jobs, e.Cluster)

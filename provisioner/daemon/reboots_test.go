@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -30,7 +30,7 @@ func exhaustBudget(t *testing.T, described func(source.Generation) source.Genera
 		s := newSite(t, openState(t), described(versions("g0", good)), done)
 		s.h.set(func() {
 			s.h.run = func(context.Context) error {
-				s.events.published(store.Event{Cluster: "demo", Node: "node-1", State: string(rollout.Rebooting), Previous: string(rollout.Upgrading)})
+				s.events.published(store.Event{Cluster: "demo", Node: "node-1", State: string(lifecycle.Rebooting), Previous: string(lifecycle.Upgrading)})
 				return nil
 			}
 		})
@@ -66,10 +66,10 @@ func TestI7ARestoredStateHasTheRebootsOfItsBackup(t *testing.T) {
 // The legacy API reboots at the order to install, and a daemon that dies then never publishes the state Rebooting.
 func TestI7ATurnCountsOnceAndBeforeItsOrder(t *testing.T) {
 	t.Parallel()
-	for _, states := range [][]rollout.State{
-		{rollout.Gated, rollout.Cordoned, rollout.Drained, rollout.Drained},
-		{rollout.Gated, rollout.Cordoned, rollout.Drained, rollout.Drained, rollout.Upgrading, rollout.Rebooting, rollout.Rebooting},
-		{rollout.Rebooting, rollout.Rebooting},
+	for _, states := range [][]lifecycle.State{
+		{lifecycle.Gated, lifecycle.Cordoned, lifecycle.Drained, lifecycle.Drained},
+		{lifecycle.Gated, lifecycle.Cordoned, lifecycle.Drained, lifecycle.Drained, lifecycle.Upgrading, lifecycle.Rebooting, lifecycle.Rebooting},
+		{lifecycle.Rebooting, lifecycle.Rebooting},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			state, g := openState(t), versions("g1", bad)

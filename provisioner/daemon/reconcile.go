@@ -10,10 +10,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/status/backlog"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // compareInterval is the longest time between two comparisons of a cluster with its inventory. Each one
@@ -146,7 +146,7 @@ func (rc *reconciler) compare(ctx context.Context, name string) error {
 		return err
 	}
 	if settings.AutoDefrag { // last, and no part of the comparison, because it is no drift
-		r := web.UpgradeRequest{Cluster: name, Defrag: true}
+		r := api.UpgradeRequest{Cluster: name, Defrag: true}
 		plan, err := rc.difference(ctx, g, r)
 		candidates = append(candidates, candidate{r, plan, err})
 	}
@@ -182,13 +182,13 @@ func (rc *reconciler) request(ctx context.Context, name string, old *requestedUp
 	return err
 }
 
-func (rc *reconciler) dropNeedless(r web.UpgradeRequest) error {
+func (rc *reconciler) dropNeedless(r api.UpgradeRequest) error {
 	rc.events.announce(r.Cluster, "", lifecycle.Pending, "the waiting "+kindOf(r).Noun+" is no longer needed", nil)
 	return rc.queue.dropRequested(r.Cluster)
 }
 
 // causeOf returns what stands for the person who has started an automatic rollout.
-func causeOf(r web.UpgradeRequest) string {
+func causeOf(r api.UpgradeRequest) string {
 	if r.Defrag {
 		return "serve.autoDefrag"
 	}
@@ -197,7 +197,7 @@ func causeOf(r web.UpgradeRequest) string {
 
 // nextDifference returns the first request whose plan has work to do. If all that differ are blocked, it
 // returns the first of them, which then says why.
-func nextDifference(candidates []candidate) (next web.UpgradeRequest, found bool, failure error) {
+func nextDifference(candidates []candidate) (next api.UpgradeRequest, found bool, failure error) {
 	for _, c := range candidates {
 		switch {
 		case c.err != nil:

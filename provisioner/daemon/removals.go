@@ -7,13 +7,12 @@ import (
 
 	"github.com/talos-provision/provision/internal/fault"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // removalOp is the operation of a removal. After a restart the daemon does not continue it, because a person may have stopped
@@ -21,15 +20,15 @@ import (
 type removalOp struct {
 	manual  *manualJobs
 	removal Removal
-	request web.RemovalRequest
+	request api.RemovalRequest
 	past    store.Past
 	target  record.Target
 	plan    cluster.RemovalPlan
 }
 
-var removalJobs = manualJob[web.RemovalRequest, *removalOp, web.RemovalInfo]{(*manualJobs).newRemoval, (*job).removalInfo}
+var removalJobs = manualJob[api.RemovalRequest, *removalOp, api.RemovalInfo]{(*manualJobs).newRemoval, (*job).removalInfo}
 
-func (mj *manualJobs) newRemoval(ctx context.Context, r web.RemovalRequest, by string) (*removalOp, error) {
+func (mj *manualJobs) newRemoval(ctx context.Context, r api.RemovalRequest, by string) (*removalOp, error) {
 	g := mj.inventory.pinned(ctx)
 	target, err := mj.open.chooseTarget(g, r.Cluster, record.KindRemoval, r.Node)
 	if err != nil {
@@ -66,7 +65,7 @@ func (o *removalOp) Run(ctx context.Context) error {
 		o.manual.releaseRemovedNode(ctx, o.request.Cluster, o.request.Node)
 	}
 	_, outcome := withOutcome(o.past, err)
-	if halfRemoved := outcome == web.UpgradeFailed && ctx.Err() == nil; halfRemoved || errors.Is(err, rollout.ErrFailed) {
+	if halfRemoved := outcome == api.UpgradeFailed && ctx.Err() == nil; halfRemoved || errors.Is(err, rollout.ErrFailed) {
 		o.manual.suspender.suspendForFailure(planned{past: o.past}, nil)
 	}
 	return err
@@ -79,14 +78,14 @@ func (o *removalOp) describeOrder() (record.OpenJob, bool, error) {
 	// These were only allowed for this moment.
 	r.OutsideWindow = false
 	r.AcceptDegradedStorage = false
-	return describeNodeOrder(record.KindRemoval, o.target, r, commandline.OfRemoval(r))
+	return describeNodeOrder(record.KindRemoval, o.target, r, api.RemovalCommand(r))
 }
 
 // settleOrders implements listedOp.
 func (o *removalOp) settleOrders(c *record.Cluster, end ending) { closeWhenDone(c, o.past.ID, end) }
 
 // PlanRemoval says what the removal of a node would do.
-func (d *Daemon) PlanRemoval(ctx context.Context, r web.RemovalRequest) (answer web.RemovalPlanAnswer, err error) {
+func (d *Daemon) PlanRemoval(ctx context.Context, r api.RemovalRequest) (answer api.RemovalPlanAnswer, err error) {
 	op, busy, err := removalJobs.plan(ctx, d.manual, r.Cluster, r)
 	if err != nil {
 		return answer, err
@@ -97,15 +96,15 @@ func (d *Daemon) PlanRemoval(ctx context.Context, r web.RemovalRequest) (answer 
 }
 
 // StartRemoval starts the removal of a node.
-func (d *Daemon) StartRemoval(ctx context.Context, r web.RemovalRequest) (web.RemovalInfo, error) {
+func (d *Daemon) StartRemoval(ctx context.Context, r api.RemovalRequest) (api.RemovalInfo, error) {
 	if r.WipeDataDisks != "" && r.Digest == "" {
-		return web.RemovalInfo{}, errNoDigest()
+		return api.RemovalInfo{}, errNoDigest()
 	}
 	return removalJobs.start(ctx, d.manual, r.Digest, r)
 }
 
-func (j *job) removalInfo(active bool) web.RemovalInfo {
-	info := web.RemovalInfo{ID: j.past.ID, Cluster: j.past.Cluster, Node: j.past.Target, By: j.past.By, After: j.after, Active: active}
+func (j *job) removalInfo(active bool) api.RemovalInfo {
+	info := api.RemovalInfo{ID: j.past.ID, Cluster: j.past.Cluster, Node: j.past.Target, By: j.past.By, After: j.after, Active: active}
 	if op, ok := j.op.(*removalOp); ok && !active {
 		info.Outcome, info.Error, info.Remains = j.outcome, fault.Text(j.err), op.removal.Remains()
 	}
@@ -113,7 +112,7 @@ func (j *job) removalInfo(active bool) web.RemovalInfo {
 }
 
 // Removals returns the newest removal of each cluster in this process.
-func (d *Daemon) Removals(context.Context) ([]web.RemovalInfo, error) {
+func (d *Daemon) Removals(context.Context) ([]api.RemovalInfo, error) {
 	return removalJobs.list(d.manual), nil
 }
 
@@ -122,7 +121,7 @@ func (ro *rolloutRunner) endRemovalHooks(l *leading, name string) error {
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel()
 
-	u, err := ro.newUpgrade(ctx, l, web.UpgradeRequest{Cluster: name}, ro.inventory.pinned(ctx))
+	u, err := ro.newUpgrade(ctx, l, api.UpgradeRequest{Cluster: name}, ro.inventory.pinned(ctx))
 	if err != nil {
 		return nil //nolint:nilerr // the comparison reports it
 	}

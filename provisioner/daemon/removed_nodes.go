@@ -6,9 +6,9 @@ import (
 	"errors"
 
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/record"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // releaseRemovedNode takes a node out of the jobs that name it. The removal is done, so a failure is only logged.
@@ -42,7 +42,7 @@ func (ro *rolloutRunner) dropSelectedNode(ctx context.Context, cluster, node str
 	if err := errors.Join(errRun, err); err != nil || !run.unfinished() || c.FindStarted(run.ID) == nil {
 		return err
 	}
-	var request web.UpgradeRequest
+	var request api.UpgradeRequest
 	if err := json.Unmarshal(c.FindStarted(run.ID).Request, &request); err != nil || request.Nodes == "" {
 		return err
 	}
@@ -67,7 +67,7 @@ func (ro *rolloutRunner) endEmptyRollout(ctx context.Context, g source.Generatio
 	if err != nil {
 		return err
 	}
-	u, err := ro.newUpgrade(ctx, l, web.UpgradeRequest{Cluster: cluster}, g)
+	u, err := ro.newUpgrade(ctx, l, api.UpgradeRequest{Cluster: cluster}, g)
 	if err != nil {
 		return err
 	}

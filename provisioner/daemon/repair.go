@@ -6,10 +6,10 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // errUnfinished is wrapped by the error about a rollout that the daemon does not continue by itself.
@@ -17,7 +17,7 @@ var errUnfinished = errors.New("is unfinished")
 
 // mayCure reports whether an automatic config change can go on although a rollout is unfinished. It either repairs a node that
 // a config has broken, and so continues the rollout that has failed, or preempts one of another kind.
-func (ro *rolloutRunner) mayCure(ctx context.Context, r web.UpgradeRequest) bool {
+func (ro *rolloutRunner) mayCure(ctx context.Context, r api.UpgradeRequest) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	op, err := ro.planRollout(ctx, r, "", true)

@@ -7,16 +7,16 @@ import (
 	"sync"
 
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/record"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // requestedUpgrade is an upgrade that a person or a commit requested, and that has not ended. It is
 // stored, so that it continues when the daemon restarts, or when another controller leads the site.
 type requestedUpgrade struct {
-	Request web.UpgradeRequest `json:"request"`
+	Request api.UpgradeRequest `json:"request"`
 	By      string             `json:"by"`
 	// Automatic means that a change of the inventory requested it, and not a person.
 	Automatic bool `json:"automatic,omitempty"`
@@ -32,7 +32,7 @@ type requestedUpgrade struct {
 	waits     string // the reason for the wait, for people
 	// problem is the error whose end it waits for, and obstacles are the findings behind it.
 	problem   string
-	obstacles []web.Obstacle
+	obstacles []api.Obstacle
 	backoff   backoff // the upgrade waits until its end
 	behind    *job    // had the cluster at the last attempt, or nil
 	working   bool    // the request of a person is being executed

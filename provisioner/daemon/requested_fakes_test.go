@@ -14,10 +14,11 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // upgrading is a host whose upgrades only call run. It keeps their requests.
@@ -26,16 +27,16 @@ type upgrading struct {
 	mu       sync.Mutex
 	opens    time.Time // the start of the next maintenance window, or zero while one is open
 	run      func(ctx context.Context) error
-	requests []web.UpgradeRequest // the executed ones
+	requests []api.UpgradeRequest // the executed ones
 	// talos has the version of each node, and kubernetes that of the cluster. held names a node.
 	talos            map[string]string
 	kubernetes, held string
-	findings         []rollout.Finding // of the cluster
+	findings         []finding.Finding // of the cluster
 	owed             []rollout.BegunHook
 	plans            int
 }
 
-func (h *upgrading) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generation, _ *install.Controller, _ func(store.Event)) (Upgrade, error) {
+func (h *upgrading) Upgrade(_ context.Context, r api.UpgradeRequest, g source.Generation, _ *install.Controller, _ func(store.Event)) (Upgrade, error) {
 	return &upgradeOf{h, r, g.Tree}, nil
 }
 
@@ -62,7 +63,7 @@ func (h *upgrading) executed() string {
 
 type upgradeOf struct {
 	h    *upgrading
-	r    web.UpgradeRequest
+	r    api.UpgradeRequest
 	tree *inventory.Tree
 }
 
@@ -89,14 +90,14 @@ func (u *upgradeOf) Plan(context.Context) (rollout.Plan, error) {
 		p.Stops = []release.Version{plan.Target}
 		switch order := p.Version.Compare(plan.Target); {
 		case n.Name == u.h.held:
-			p.Action, p.Findings = rollout.ActionHold, []rollout.Finding{rollout.Find(rollout.CodeHeld, n.Name, "mei holds it")}
+			p.Action, p.Findings = rollout.ActionHold, []finding.Finding{finding.Find(finding.CodeHeld, n.Name, "mei holds it")}
 		case order == 0:
 			p.Action = rollout.ActionDone
 		case order > 0 && u.r.Downgrade:
 		case order > 0:
-			p.Findings = []rollout.Finding{rollout.Find(rollout.CodeDowngrade, n.Name, "it is ahead")}
+			p.Findings = []finding.Finding{finding.Find(finding.CodeDowngrade, n.Name, "it is ahead")}
 		case u.r.ToKubernetes == "" && u.h.kubernetes != "" && rollout.RunsKubernetes(plan.Target, u.h.kubernetes) != nil:
-			p.Findings = []rollout.Finding{rollout.Find(rollout.CodeKubernetes, n.Name, "its Kubernetes is too old")}
+			p.Findings = []finding.Finding{finding.Find(finding.CodeKubernetes, n.Name, "its Kubernetes is too old")}
 		}
 		plan.Nodes = append(plan.Nodes, p)
 	}
@@ -111,7 +112,7 @@ func (u *upgradeOf) Compare(ctx context.Context) (rollout.Plan, error) { return 
 func (*upgradeOf) Follow(func() source.Generation, bool)                    {}
 func (*upgradeOf) KeepApproval()                                            {}
 func (*upgradeOf) EndRemovalHooks(context.Context) error                    { return nil }
-func (*upgradeOf) Unmanaged(context.Context) ([]web.UnmanagedMember, error) { return nil, nil }
+func (*upgradeOf) Unmanaged(context.Context) ([]api.UnmanagedMember, error) { return nil, nil }
 
 // Withdraw and Uncordon fail, because the runs of this fake do not follow the inventory, and are never withdrawn.
 func (*upgradeOf) Withdraw(context.Context, string) (rollout.Result, error) {

@@ -7,8 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 // interruptedSite runs the upgrade of an operator, which lasts until it is stopped.
@@ -18,7 +19,7 @@ func interruptedSite(t *testing.T) *site {
 	s.suspendNow() // so that the daemon does not upgrade by itself
 	s.Apply(versions("g2", fixed))
 	s.h.set(func() { s.h.run = untilStopped })
-	s.command(web.UpgradeRequest{Cluster: "demo"})
+	s.command(api.UpgradeRequest{Cluster: "demo"})
 	time.Sleep(10 * time.Second)
 	s.h.set(func() { s.h.requests = nil })
 	return s
@@ -32,7 +33,7 @@ func TestI8AnOrderedRolloutOutlastsAClusterThatIsDownAfterARestart(t *testing.T)
 		},
 		"no health": func(h *upgrading) { h.run = func(context.Context) error { return rollout.ErrParked } },
 		"no API": func(h *upgrading) {
-			h.findings = []rollout.Finding{rollout.Find(rollout.CodeKubernetesAPI, "", "it does not respond")}
+			h.findings = []finding.Finding{finding.Find(finding.CodeKubernetesAPI, "", "it does not respond")}
 			h.owed = []rollout.BegunHook{{Hook: "backups"}}
 			h.run = failing
 		},

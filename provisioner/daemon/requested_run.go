@@ -10,13 +10,14 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/job/rollout/components"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // continueUpgrade plans a requested upgrade, and executes it if nothing prevents this. After an error, the
@@ -58,19 +59,19 @@ func (rc *reconciler) continueUpgrade(l *leading, r *requestedUpgrade) error {
 }
 
 // needsOperator reports whether the target has changed since the comparison, to one that no daemon takes a cluster to.
-func (rc *reconciler) needsOperator(request web.UpgradeRequest, plan rollout.Plan) bool {
+func (rc *reconciler) needsOperator(request api.UpgradeRequest, plan rollout.Plan) bool {
 	isDowngrade := request.Downgrade && !rc.rollouts.isRevert(rc.inventory.newestGeneration(), plan)
 
 	return isDowngrade || !request.Continue && cluster.Summary(plan).Untested
 }
 
 // nextRequestOrCure lets an automatic config change pass the unfinished rollout that it may cure (I24).
-func (rc *reconciler) nextRequestOrCure(ctx context.Context, r *requestedUpgrade) (web.UpgradeRequest, error) {
+func (rc *reconciler) nextRequestOrCure(ctx context.Context, r *requestedUpgrade) (api.UpgradeRequest, error) {
 	request, err := rc.nextRequest(r)
 	if !r.Automatic || !errors.Is(err, errUnfinished) {
 		return request, err
 	}
-	cure := web.UpgradeRequest{Cluster: request.Cluster, Config: true}
+	cure := api.UpgradeRequest{Cluster: request.Cluster, Config: true}
 	if !rc.settings.get().allows(cure) || !rc.rollouts.mayCure(ctx, cure) {
 		return request, err
 	}
@@ -86,7 +87,7 @@ func (rc *reconciler) nextRequestOrCure(ctx context.Context, r *requestedUpgrade
 }
 
 // isBlocked reports whether a plan must wait for the end of a problem.
-func (rc *reconciler) isBlocked(r *requestedUpgrade, request web.UpgradeRequest, plan rollout.Plan) bool {
+func (rc *reconciler) isBlocked(r *requestedUpgrade, request api.UpgradeRequest, plan rollout.Plan) bool {
 	if cluster.Admit(plan, request.Continue) != nil || r.inherited && awaitsCluster(request, plan) {
 		return true
 	}
@@ -96,14 +97,14 @@ func (rc *reconciler) isBlocked(r *requestedUpgrade, request web.UpgradeRequest,
 
 // awaitsCluster reports whether a rollout that was interrupted would only fail its node, as while the cluster starts after a power
 // cut. A rollout that uses the BMCs may be what brings the Kubernetes API back.
-func awaitsCluster(r web.UpgradeRequest, plan rollout.Plan) bool {
+func awaitsCluster(r api.UpgradeRequest, plan rollout.Plan) bool {
 	usesBMC := r.BMCRescue || r.Method == cluster.MethodPXE
-	isDown := slices.ContainsFunc(plan.Blocked(), func(f rollout.Finding) bool { return f.Code == rollout.CodeKubernetesAPI })
+	isDown := slices.ContainsFunc(plan.Blocked(), func(f finding.Finding) bool { return f.Code == finding.CodeKubernetesAPI })
 	return isDown && !usesBMC
 }
 
 // planRequested plans the next rollout of a request.
-func (rc *reconciler) planRequested(ctx context.Context, request web.UpgradeRequest, r *requestedUpgrade) (*rolloutOp, error) {
+func (rc *reconciler) planRequested(ctx context.Context, request api.UpgradeRequest, r *requestedUpgrade) (*rolloutOp, error) {
 	if r.Automatic && !request.Continue { // a node may have recovered since the comparison, and must not stay out of service
 		if err := rc.rollouts.endWithdrawn(ctx, rc.inventory.pinned(ctx), request.Cluster); err != nil {
 			return nil, err
@@ -113,7 +114,7 @@ func (rc *reconciler) planRequested(ctx context.Context, request web.UpgradeRequ
 }
 
 // isNeedlessDefrag is true if etcd has got its room while the request waited. Unlike other plans, this one would still pause every member.
-func isNeedlessDefrag(r web.UpgradeRequest, plan rollout.Plan) bool {
+func isNeedlessDefrag(r api.UpgradeRequest, plan rollout.Plan) bool {
 	return r.Defrag && !r.Continue && len(plan.Differing()) == 0
 }
 
@@ -158,11 +159,11 @@ func (b blockedPlan) Error() string { return cluster.Explain(b.plan) }
 // stillBlocked reports whether an upgrade that was blocked would only wait and stop again. Each such attempt
 // would fill the history, and hide the block from the metric meanwhile.
 func stillBlocked(plan rollout.Plan) bool {
-	return len(plan.Blocked()) > 0 || slices.ContainsFunc(plan.Findings, func(f rollout.Finding) bool { return f.Code == rollout.CodeCheckFailed })
+	return len(plan.Blocked()) > 0 || slices.ContainsFunc(plan.Findings, func(f finding.Finding) bool { return f.Code == finding.CodeCheckFailed })
 }
 
 // nextRequest returns the request for an upgrade. If the upgrade has begun, the request continues it.
-func (rc *reconciler) nextRequest(r *requestedUpgrade) (web.UpgradeRequest, error) {
+func (rc *reconciler) nextRequest(r *requestedUpgrade) (api.UpgradeRequest, error) {
 	request := r.Request
 	if r.Automatic && request.ToKubernetes != "" && request.Manifests == "" { // schema 4 stored it so
 		request.Manifests = string(components.ManifestsApply)
@@ -217,7 +218,7 @@ func mayPass(err error) bool {
 }
 
 // announceEnd tells how an upgrade ended that no person watches. The next comparison says what is left.
-func (rc *reconciler) announceEnd(r web.UpgradeRequest, result rollout.Result, err error) {
+func (rc *reconciler) announceEnd(r api.UpgradeRequest, result rollout.Result, err error) {
 	kind, target := kinds.Of(result.Software), result.Software.At(result.Target)
 	if kind.Configures {
 		target = "the inventory's machine config"
@@ -245,7 +246,7 @@ func (rc *reconciler) announceEnd(r web.UpgradeRequest, result rollout.Result, e
 }
 
 // kindOf returns the kind of rollout that a request names.
-func kindOf(r web.UpgradeRequest) kinds.Kind {
+func kindOf(r api.UpgradeRequest) kinds.Kind {
 	name, _ := r.Kind() // a request for two kinds is never stored
 	return kinds.Of(name)
 }

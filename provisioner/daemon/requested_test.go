@@ -12,11 +12,12 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func TestACommitWithAnotherVersionUpgradesTheCluster(t *testing.T) {
@@ -46,7 +47,7 @@ type committing struct {
 	commit func()
 }
 
-func (h committing) Upgrade(ctx context.Context, r web.UpgradeRequest, g source.Generation, c *install.Controller, emit func(store.Event)) (Upgrade, error) {
+func (h committing) Upgrade(ctx context.Context, r api.UpgradeRequest, g source.Generation, c *install.Controller, emit func(store.Event)) (Upgrade, error) {
 	if r.Stops { // the daemon also asks for the hooks that a removal owes
 		h.commit()
 	}
@@ -89,7 +90,7 @@ func TestNodesThatWereLeftBehindCatchUp(t *testing.T) {
 	h.held = "node-2"
 	start(t, d, versions("g1", "v1.14.1", "v1.14.1")) // no commit follows
 	until(t, "the held node to block", func() bool { return strings.Contains(d.queue.blockedUpgrades()["demo"], "node-2: mei holds it") })
-	if !slices.ContainsFunc(d.Health(t.Context()), func(c web.Check) bool { return c.Warns && strings.Contains(c.What, "provision release") }) {
+	if !slices.ContainsFunc(d.Health(t.Context()), func(c api.Check) bool { return c.Warns && strings.Contains(c.What, "provision release") }) {
 		t.Errorf("no warning has the remedy: %+v", d.Health(t.Context()))
 	}
 	h.set(func() { h.held = "" })
@@ -132,7 +133,7 @@ func TestAnUpgradeBehindAnInstallationIsNotBlockedAndFollowsIt(t *testing.T) {
 		return ctx.Err()
 	}
 
-	var waiting web.UpgradeInfo
+	var waiting api.UpgradeInfo
 	waitsFor := func(what string) func() bool {
 		return func() bool {
 			all, err := d.Upgrades(t.Context())
@@ -176,7 +177,7 @@ func TestAnUpgradeBehindAnInstallationIsNotBlockedAndFollowsIt(t *testing.T) {
 func TestABlockedUpgradeIsNotBegunAgainWhileItsCheckFails(t *testing.T) {
 	t.Parallel()
 	h, d := newUpgrading(t, openState(t), func(context.Context) error { return rollout.ErrParked })
-	h.findings = []rollout.Finding{{Code: rollout.CodeCheckFailed, Blocks: rollout.ScopeNote, Text: "ceph is sick"}}
+	h.findings = []finding.Finding{{Code: finding.CodeCheckFailed, Blocks: finding.ScopeNote, Text: "ceph is sick"}}
 	start(t, d, versions("g1", "v1.14.1"))
 	until(t, "the second look", func() bool {
 		d.queue.retryUpgrades()
@@ -313,7 +314,7 @@ func TestAnUpgradeWaitsForItsWindowAndSaysSo(t *testing.T) {
 	start(t, d, versions("g1", "v1.13.9"))
 	seen(t, h)
 	d.Apply(versions("g2", "v1.14.1"))
-	var info web.UpgradeInfo
+	var info api.UpgradeInfo
 	until(t, "the upgrade to wait", func() bool {
 		all, err := d.Upgrades(t.Context())
 		if err != nil || len(all) != 1 {

@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/fault"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 const (
@@ -69,15 +69,15 @@ func (q *rolloutQueue) waitForJob(r *requestedUpgrade, other *job) {
 func describeEndOf(j *job) string { return "the end of the " + j.past.What() + " " + j.past.ID }
 
 // listObstacles returns the findings of a blocked plan, that of the hold that has stopped a node's turn, or a missing image.
-func listObstacles(problem error) []web.Obstacle {
+func listObstacles(problem error) []api.Obstacle {
 	if errors.Is(problem, talos.ErrImageNotFound) {
-		return []web.Obstacle{{Code: kinds.CodeImageNotFound, Text: problem.Error(), Hint: "revert or correct the version or the schematic"}}
+		return []api.Obstacle{{Code: kinds.CodeImageNotFound, Text: problem.Error(), Hint: "revert or correct the version or the schematic"}}
 	}
 
-	var stop interface{ Finding() rollout.Finding }
+	var stop interface{ Finding() finding.Finding }
 	if errors.As(problem, &stop) {
 		f := stop.Finding()
-		return []web.Obstacle{{Code: string(f.Code), Nodes: []string{f.Node}, Text: f.Node + ": " + f.Text, Hint: f.Hint}}
+		return []api.Obstacle{{Code: string(f.Code), Nodes: []string{f.Node}, Text: f.Node + ": " + f.Text, Hint: f.Hint}}
 	}
 	blocked, _ := errors.AsType[blockedPlan](problem)
 	return cluster.Summary(blocked.plan).Findings

@@ -8,27 +8,26 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/fault"
-	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // restoreOp is the operation of an etcd restore. Only a request leads here: the daemon neither starts nor continues one.
 type restoreOp struct {
 	manual  *manualJobs
 	by      string
-	request web.RestoreRequest
+	request api.RestoreRequest
 	restore *cluster.Restore
-	plan    web.RestorePlan
+	plan    api.RestorePlan
 }
 
-var restoreJobs = manualJob[web.RestoreRequest, *restoreOp, web.RestoreInfo]{(*manualJobs).newRestore, (*job).restoreInfo}
+var restoreJobs = manualJob[api.RestoreRequest, *restoreOp, api.RestoreInfo]{(*manualJobs).newRestore, (*job).restoreInfo}
 
-func (mj *manualJobs) newRestore(ctx context.Context, r web.RestoreRequest, by string) (*restoreOp, error) {
+func (mj *manualJobs) newRestore(ctx context.Context, r api.RestoreRequest, by string) (*restoreOp, error) {
 	work, err := mj.host.Restore(ctx, r, by, mj.inventory.pinned(ctx), mj.events.published)
 	if err != nil {
 		return nil, err
@@ -69,7 +68,7 @@ func (o *restoreOp) describeOrder() (record.OpenJob, bool, error) {
 	r.Digest = ""
 	r.Snapshot = o.plan.Snapshot.Location // a newer backup may arrive
 	text, err := json.Marshal(r)
-	return record.OpenJob{Kind: record.KindRestore, Request: text, Command: commandline.OfRestore(r)}, true, err
+	return record.OpenJob{Kind: record.KindRestore, Request: text, Command: api.RestoreCommand(r)}, true, err
 }
 
 // settleOrders implements listedOp. A restore that has been refused before its first wipe leaves nothing to continue.
@@ -105,11 +104,11 @@ func (o *restoreOp) suspend(context.Context) (undo func() error, err error) {
 	}, err
 }
 
-// PlanRestore implements web.Controller.
-func (d *Daemon) PlanRestore(ctx context.Context, r web.RestoreRequest) (web.RestorePlan, error) {
+// PlanRestore implements api.Controller.
+func (d *Daemon) PlanRestore(ctx context.Context, r api.RestoreRequest) (api.RestorePlan, error) {
 	op, busy, err := restoreJobs.plan(ctx, d.manual, r.Cluster, r)
 	if err != nil {
-		return web.RestorePlan{}, err
+		return api.RestorePlan{}, err
 	}
 	plan := op.plan
 	if busy != nil {
@@ -119,69 +118,69 @@ func (d *Daemon) PlanRestore(ctx context.Context, r web.RestoreRequest) (web.Res
 	return plan, nil
 }
 
-// StartRestore implements web.Controller.
-func (d *Daemon) StartRestore(ctx context.Context, r web.RestoreRequest) (web.RestoreInfo, error) {
+// StartRestore implements api.Controller.
+func (d *Daemon) StartRestore(ctx context.Context, r api.RestoreRequest) (api.RestoreInfo, error) {
 	if r.Digest == "" {
-		return web.RestoreInfo{}, errNoDigest()
+		return api.RestoreInfo{}, errNoDigest()
 	}
 	return restoreJobs.start(ctx, d.manual, r.Digest, r)
 }
 
-func (j *job) restoreInfo(active bool) web.RestoreInfo {
-	info := web.RestoreInfo{ID: j.past.ID, Cluster: j.past.Cluster, By: j.past.By, After: j.after, Active: active}
+func (j *job) restoreInfo(active bool) api.RestoreInfo {
+	info := api.RestoreInfo{ID: j.past.ID, Cluster: j.past.Cluster, By: j.past.By, After: j.after, Active: active}
 	if !active {
 		info.Outcome, info.Error = j.outcome, fault.Text(j.err)
 	}
 	return info
 }
 
-// Restores implements web.Controller.
-func (d *Daemon) Restores(context.Context) ([]web.RestoreInfo, error) {
+// Restores implements api.Controller.
+func (d *Daemon) Restores(context.Context) ([]api.RestoreInfo, error) {
 	return restoreJobs.list(d.manual), nil
 }
 
-// AbandonRestore implements web.Controller.
-func (d *Daemon) AbandonRestore(ctx context.Context, name string) (info web.RestoreInfo, err error) {
+// AbandonRestore implements api.Controller.
+func (d *Daemon) AbandonRestore(ctx context.Context, name string) (info api.RestoreInfo, err error) {
 	if _, err := d.leadership.leader(); err != nil {
-		return web.RestoreInfo{}, err
+		return api.RestoreInfo{}, err
 	}
 	err = excludeKind[*restoreOp](d.jobs, name, func() error {
 		info, err = d.manual.abandonRestore(ctx, name)
 		return err
 	})
-	if errors.Is(err, web.ErrNotFound) {
+	if errors.Is(err, api.ErrNotFound) {
 		if unbegun, errClose := d.closeUnbegun(ctx, name, isRestore); unbegun.Run != "" || errClose != nil {
-			return web.RestoreInfo{ID: unbegun.Run, Cluster: name}, errClose
+			return api.RestoreInfo{ID: unbegun.Run, Cluster: name}, errClose
 		}
 	}
 	return info, err
 }
 
-func (mj *manualJobs) abandonRestore(ctx context.Context, name string) (web.RestoreInfo, error) {
+func (mj *manualJobs) abandonRestore(ctx context.Context, name string) (api.RestoreInfo, error) {
 	registry := mj.registry(mj.inventory.newestGeneration())
 	record, err := restore.Load(registry, name)
 	switch {
 	case err != nil:
-		return web.RestoreInfo{}, err
+		return api.RestoreInfo{}, err
 	case record.Run == "":
-		return web.RestoreInfo{}, web.NotFound("%s has no unfinished restore", name)
+		return api.RestoreInfo{}, api.NotFound("%s has no unfinished restore", name)
 	}
-	event := store.Event{Time: time.Now().UTC(), Run: record.Run, Cluster: name, State: string(lifecycle.Held), Message: "the restore was abandoned by " + web.Caller(ctx)}
-	info := web.RestoreInfo{ID: record.Run, Cluster: name, Snapshot: record.Snapshot, Empty: record.Emptied(), Recovering: record.First}
+	event := store.Event{Time: time.Now().UTC(), Run: record.Run, Cluster: name, State: string(lifecycle.Held), Message: "the restore was abandoned by " + api.Caller(ctx)}
+	info := api.RestoreInfo{ID: record.Run, Cluster: name, Snapshot: record.Snapshot, Empty: record.Emptied(), Recovering: record.First}
 	return info, errors.Join(restore.End(registry, name), mj.opts.Store.Tell(event))
 }
 
-// StartRestore implements web.Controller.
-func (o *Own) StartRestore(ctx context.Context, r web.RestoreRequest) (web.RestoreInfo, error) {
-	return o.Daemon.StartRestore(web.OnBehalfOf(ctx, o.user), r)
+// StartRestore implements api.Controller.
+func (o *Own) StartRestore(ctx context.Context, r api.RestoreRequest) (api.RestoreInfo, error) {
+	return o.Daemon.StartRestore(api.OnBehalfOf(ctx, o.user), r)
 }
 
-// AbandonRestore implements web.Controller.
-func (o *Own) AbandonRestore(ctx context.Context, name string) (web.RestoreInfo, error) {
-	return o.Daemon.AbandonRestore(web.OnBehalfOf(ctx, o.user), name)
+// AbandonRestore implements api.Controller.
+func (o *Own) AbandonRestore(ctx context.Context, name string) (api.RestoreInfo, error) {
+	return o.Daemon.AbandonRestore(api.OnBehalfOf(ctx, o.user), name)
 }
 
 // WaitRestore is like Wait.
-func (o *Own) WaitRestore(ctx context.Context, id string) (web.RestoreInfo, error) {
+func (o *Own) WaitRestore(ctx context.Context, id string) (api.RestoreInfo, error) {
 	return restoreJobs.wait(ctx, o, id)
 }

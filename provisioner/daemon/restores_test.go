@@ -5,8 +5,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func TestAGuestCanNeitherStartNorAbandonARestore(t *testing.T) {
@@ -17,11 +17,11 @@ func TestAGuestCanNeitherStartNorAbandonARestore(t *testing.T) {
 			return err
 		}
 		guest := o.Guests("demo")
-		_, errPlan := guest.PlanRestore(ctx, web.RestoreRequest{Cluster: "demo"})
-		_, errStart := guest.StartRestore(ctx, web.RestoreRequest{Cluster: "demo", Digest: "d"})
+		_, errPlan := guest.PlanRestore(ctx, api.RestoreRequest{Cluster: "demo"})
+		_, errStart := guest.StartRestore(ctx, api.RestoreRequest{Cluster: "demo", Digest: "d"})
 		_, errAbandon := guest.AbandonRestore(ctx, "demo")
 		for _, err := range []error{errPlan, errStart, errAbandon} {
-			if !errors.Is(err, web.ErrBusy) {
+			if !errors.Is(err, api.ErrBusy) {
 				t.Errorf("a guest gets %v", err)
 			}
 		}
@@ -40,7 +40,7 @@ func TestARestoreTakesBackOnlyItsOwnSuspension(t *testing.T) {
 	t.Parallel()
 	state := openState(t)
 	err := attend(t, state, &fakeHost{state: state}, Works, func(ctx context.Context, o *Own) error {
-		op := &restoreOp{manual: o.manual, by: "ada", plan: web.RestorePlan{Cluster: "demo"}}
+		op := &restoreOp{manual: o.manual, by: "ada", plan: api.RestorePlan{Cluster: "demo"}}
 		for others := range 2 {
 			undo, err := op.suspend(ctx)
 			if err != nil {

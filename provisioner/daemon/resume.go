@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // resumeRuns continues the unfinished runs of this site. They are from a daemon that died, or from this
@@ -59,7 +59,7 @@ func (in *installer) resumeFirst(l *leading) {
 func (in *installer) resumeRun(l *leading, r store.Run) {
 	settings := in.settings.get()
 	g := in.inventory.newestGeneration()
-	until, err := install.ParseGoal(r.Until)
+	until, err := api.ParseGoal(r.Until)
 	if err != nil {
 		until = ""
 	}
@@ -81,7 +81,7 @@ func (in *installer) resumeRun(l *leading, r store.Run) {
 	switch {
 	case err == nil:
 		in.opts.Log.Info("resuming an unfinished run", "run", r.ID, "cluster", r.Cluster)
-	case l.ctx.Err() == nil && !errors.Is(err, web.ErrBusy):
+	case l.ctx.Err() == nil && !errors.Is(err, api.ErrBusy):
 		in.opts.Log.Error("an unfinished run could not be resumed; retrying", "run", r.ID, "cluster", r.Cluster, "error", err)
 	}
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/record"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // noteStart stores the request of a rollout for `provision resume`.
@@ -53,7 +53,7 @@ func (o *rolloutOp) noteStart() error {
 // forgetRefusedFlags puts the earlier request back after a continuation that was refused before it did anything, so that
 // `provision resume` does not repeat a flag that may be the reason. The newer selection stays (I16).
 func (o *rolloutOp) forgetRefusedFlags(c *record.Cluster) {
-	var request web.UpgradeRequest
+	var request api.UpgradeRequest
 	started := c.FindStarted(o.upgrade.RunID())
 	if started == nil || o.earlier == nil || json.Unmarshal(o.earlier.Request, &request) != nil {
 		return
@@ -70,13 +70,13 @@ func (o *rolloutOp) forgetRefusedFlags(c *record.Cluster) {
 	for i, j := range c.Open {
 		if j.Run == started.Run && j.IsRollout() {
 			c.Open[i].Request = text
-			c.Open[i].Command = commandline.OfRollout(kinds.Of(o.plan.Software), request)
+			c.Open[i].Command = api.RolloutCommand(kinds.Of(o.plan.Software), request)
 		}
 	}
 }
 
-// PlanResume implements web.Controller.
-func (d *Daemon) PlanResume(_ context.Context, cluster string) (plan web.Resumption, err error) {
+// PlanResume implements api.Controller.
+func (d *Daemon) PlanResume(_ context.Context, cluster string) (plan api.Resumption, err error) {
 	g := d.inventory.newestGeneration()
 	defer g.Pin()()
 	c, run, err := d.readStoppedJobs(cluster)
@@ -134,8 +134,8 @@ func (d *Daemon) addEngineJobs(stopped []record.OpenJob, c record.Cluster, run s
 	return stopped
 }
 
-func showOpenJob(j record.OpenJob) web.OpenJob {
-	return web.OpenJob{ID: j.Run, Kind: j.Kind, Nodes: j.Nodes, Wipes: len(j.Targets) > 0, Command: j.Command, Overtaken: j.Overtaken}
+func showOpenJob(j record.OpenJob) api.OpenJob {
+	return api.OpenJob{ID: j.Run, Kind: j.Kind, Nodes: j.Nodes, Wipes: len(j.Targets) > 0, Command: j.Command, Overtaken: j.Overtaken}
 }
 
 // chooseNextJob returns the newest order, unless that is overtaken. It leaves the rollout that has begun to planContinuation,
@@ -151,27 +151,27 @@ func chooseNextJob(stopped []record.OpenJob, run storedRun) (next record.OpenJob
 }
 
 // planOrder puts the request of an open job into the field of its kind.
-func planOrder(plan *web.Resumption, cluster string, j record.OpenJob, c record.Cluster) (err error) {
+func planOrder(plan *api.Resumption, cluster string, j record.OpenJob, c record.Cluster) (err error) {
 	plan.Job = j.Run
 	switch j.Kind {
 	case record.KindInstall:
 		err = json.Unmarshal(j.Request, &plan.Install)
 	case record.KindRemoval:
-		plan.Removal = &web.RemovalRequest{}
+		plan.Removal = &api.RemovalRequest{}
 		err = json.Unmarshal(j.Request, plan.Removal)
 		plan.Removal.Cluster = cluster
 	case record.KindWipe:
-		plan.Wipe = &web.WipeRequest{}
+		plan.Wipe = &api.WipeRequest{}
 		err = json.Unmarshal(j.Request, plan.Wipe)
 		plan.Wipe.Cluster = cluster
 	case record.KindRestore:
-		plan.Restore = &web.RestoreRequest{}
+		plan.Restore = &api.RestoreRequest{}
 		if c.Restore == nil { // otherwise that has its snapshot and its flags
 			err = json.Unmarshal(j.Request, plan.Restore)
 		}
 		plan.Restore.Cluster = cluster
 	default:
-		plan.Rollout = &web.UpgradeRequest{}
+		plan.Rollout = &api.UpgradeRequest{}
 		err = json.Unmarshal(j.Request, plan.Rollout)
 		plan.Rollout.Cluster = cluster
 	}
@@ -179,9 +179,9 @@ func planOrder(plan *web.Resumption, cluster string, j record.OpenJob, c record.
 }
 
 // planContinuation says how the newest rollout that has reached a node goes on.
-func (d *Daemon) planContinuation(plan *web.Resumption, g source.Generation, c record.Cluster, run storedRun) error {
+func (d *Daemon) planContinuation(plan *api.Resumption, g source.Generation, c record.Cluster, run storedRun) error {
 	cluster := run.Cluster
-	var request web.UpgradeRequest
+	var request api.UpgradeRequest
 	started := c.FindStarted(run.ID)
 	isStored := started != nil
 	if isStored {
@@ -211,29 +211,29 @@ func (d *Daemon) planContinuation(plan *web.Resumption, g source.Generation, c r
 		}
 		request.Retry = true
 		plan.Rollout = &request
-	case d.comparisons.isBlockedBy(cluster, rollout.CodeConfigUndone): // another rollout has replaced the records
-		plan.Rollout = &web.UpgradeRequest{Cluster: cluster, Config: true, Retry: true}
+	case d.comparisons.isBlockedBy(cluster, finding.CodeConfigUndone): // another rollout has replaced the records
+		plan.Rollout = &api.UpgradeRequest{Cluster: cluster, Config: true, Retry: true}
 	}
 	return nil
 }
 
 // checkStoredSelection explains a node name that the operator has not typed now, so that it is not reported as a typo.
-func checkStoredSelection(tree *inventory.Tree, job string, r web.UpgradeRequest) error {
+func checkStoredSelection(tree *inventory.Tree, job string, r api.UpgradeRequest) error {
 	if r.Nodes == "" {
 		return nil
 	}
 	if _, err := tree.Select(inventory.Selection{Nodes: []string{r.Nodes}}); err != nil {
 		missing := fmt.Errorf("the unfinished rollout of %s names %s, and a file of that list was renamed or deleted", r.Cluster, r.Nodes)
-		return web.Invalid(missing, kinds.RestoreNamesHint(r.Cluster, job))
+		return api.Invalid(missing, kinds.RestoreNamesHint(r.Cluster, job))
 	}
 	return nil
 }
 
 // continuationOf returns the request that continues a rollout. Earlier releases did not store the one that began it.
-func continuationOf(run storedRun, request web.UpgradeRequest, stored bool) web.UpgradeRequest {
+func continuationOf(run storedRun, request api.UpgradeRequest, stored bool) api.UpgradeRequest {
 	if !stored {
 		kind := kinds.Of(run.Software)
-		request = web.UpgradeRequest{Cluster: run.Cluster, Config: kind.Configures, Stops: kind.Versioned()}
+		request = api.UpgradeRequest{Cluster: run.Cluster, Config: kind.Configures, Stops: kind.Versioned()}
 		request.Downgrade = run.Approved != nil && slices.Contains(run.Approved.Accepted, approval.Downgrade)
 	}
 	request.Continue, request.To, request.ToKubernetes = true, "", "" // the stored rollout has its target
@@ -256,12 +256,12 @@ func (ro *rolloutRunner) wasApproved(plan rollout.Plan) bool {
 	})
 }
 
-// CleanUp implements web.Controller.
-func (d *Daemon) CleanUp(ctx context.Context, cluster string) (web.Cleanup, error) {
+// CleanUp implements api.Controller.
+func (d *Daemon) CleanUp(ctx context.Context, cluster string) (api.Cleanup, error) {
 	g := d.inventory.newestGeneration()
 	defer g.Pin()()
 	if len(nodesIn(g, cluster)) == 0 {
-		return web.Cleanup{}, refuseCluster(cluster)
+		return api.Cleanup{}, refuseCluster(cluster)
 	}
 	defer d.comparisons.compareSoon(cluster)
 	return d.rollouts.cleanUp(ctx, g, cluster, true)

@@ -8,6 +8,8 @@ import (
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 )
 
@@ -20,7 +22,7 @@ func (r storedRun) revert() *record.Revert {
 	revert := &record.Revert{Run: r.ID, Version: r.Target.String(), From: map[string]string{}}
 
 	for _, n := range r.records {
-		if n.State != rollout.Held && n.From.Compare(r.Target) < 0 {
+		if n.State != lifecycle.Held && n.From.Compare(r.Target) < 0 {
 			revert.From[n.Node] = n.From.String()
 		}
 	}
@@ -101,7 +103,7 @@ func (rc *reconciler) allowRevert(ctx context.Context, g source.Generation, name
 		}
 
 		if endsLastRun { // the daemon does so before it plans this generation
-			one.plan.Findings = slices.DeleteFunc(one.plan.Findings, func(f rollout.Finding) bool { return f.Code == rollout.CodeUnfinished })
+			one.plan.Findings = slices.DeleteFunc(one.plan.Findings, func(f finding.Finding) bool { return f.Code == finding.CodeUnfinished })
 		}
 
 		candidates[i] = one

@@ -10,15 +10,15 @@ import (
 	"reflect"
 
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // rolloutRunner plans and describes rollouts, and cleans up after them.
@@ -43,7 +43,7 @@ type rolloutOp struct {
 	rollouts *rolloutRunner
 	by       string
 	upgrade  Upgrade
-	request  web.UpgradeRequest
+	request  api.UpgradeRequest
 	// generation is the inventory that it is planned with.
 	generation source.Generation
 	// earlier is the request that had begun or continued its run before, or nil.
@@ -62,7 +62,7 @@ type rolloutOp struct {
 }
 
 // newRollout plans nothing yet. The files of its generation stay until ctx ends.
-func (ro *rolloutRunner) newRollout(ctx context.Context, r web.UpgradeRequest, by string, automatic bool) (*rolloutOp, error) {
+func (ro *rolloutRunner) newRollout(ctx context.Context, r api.UpgradeRequest, by string, automatic bool) (*rolloutOp, error) {
 	l, err := ro.leadership.leader()
 	if err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func (ro *rolloutRunner) newRollout(ctx context.Context, r web.UpgradeRequest, b
 }
 
 // newUpgrade asks the host for an upgrade.
-func (ro *rolloutRunner) newUpgrade(ctx context.Context, l *leading, r web.UpgradeRequest, g source.Generation) (Upgrade, error) {
+func (ro *rolloutRunner) newUpgrade(ctx context.Context, l *leading, r api.UpgradeRequest, g source.Generation) (Upgrade, error) {
 	return ro.host.Upgrade(ctx, r, g, l.controller, ro.events.published)
 }
 
@@ -178,7 +178,7 @@ func (o *rolloutOp) describeOrder() (record.OpenJob, bool, error) {
 	request.OutsideWindow = false
 	request.AcceptDegradedStorage = false
 	text, err := json.Marshal(request)
-	return record.OpenJob{Kind: kind.Name, Request: text, Command: commandline.OfRollout(kind, request)}, !o.automatic, err
+	return record.OpenJob{Kind: kind.Name, Request: text, Command: api.RolloutCommand(kind, request)}, !o.automatic, err
 }
 
 // settleOrders implements listedOp. A rollout that has been refused before its first node leaves nothing to continue.
@@ -191,7 +191,7 @@ func (o *rolloutOp) settleOrders(c *record.Cluster, end ending) {
 }
 
 // planRollout makes and plans a rollout that the daemon continues or begins by itself.
-func (ro *rolloutRunner) planRollout(ctx context.Context, r web.UpgradeRequest, by string, automatic bool) (*rolloutOp, error) {
+func (ro *rolloutRunner) planRollout(ctx context.Context, r api.UpgradeRequest, by string, automatic bool) (*rolloutOp, error) {
 	op, err := ro.newRollout(ctx, r, by, automatic)
 	if err == nil {
 		_, err = op.Plan(ctx)
@@ -212,7 +212,7 @@ func upgradeDigest(p rollout.Plan) string {
 		line(n.Node, n.Host, n.Action, n.Version, n.Stops, n.TargetSchematic, n.SecureBoot, n.Image, n.API, n.Components, n.Position, n.Batch, n.Config, n.Keys)
 	}
 	for _, f := range p.All() {
-		if f.Blocks != rollout.ScopeNote {
+		if f.Blocks != finding.ScopeNote {
 			line(f.Code, f.Blocks, f.Node)
 		}
 	}

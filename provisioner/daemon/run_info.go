@@ -6,20 +6,21 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/fault"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Runs returns the active runs of the site, and the newest ended run of each cluster, with the newest
 // first. They include runs of earlier daemons.
-func (d *Daemon) Runs(context.Context) ([]web.RunInfo, error) {
+func (d *Daemon) Runs(context.Context) ([]api.RunInfo, error) {
 	jobs := jobsOf[*installOp](d.jobs)
 	stored, err := d.opts.Store.Runs()
 	if err != nil {
 		return nil, err
 	}
-	infos := make([]web.RunInfo, 0, len(jobs)+len(stored))
+	infos := make([]api.RunInfo, 0, len(jobs)+len(stored))
 	for _, j := range jobs {
 		info, err := d.installer.info(j)
 		if err != nil {
@@ -28,7 +29,7 @@ func (d *Daemon) Runs(context.Context) ([]web.RunInfo, error) {
 		infos = append(infos, info)
 	}
 	for _, r := range stored {
-		at := slices.IndexFunc(infos, func(i web.RunInfo) bool { return i.ID == r.ID })
+		at := slices.IndexFunc(infos, func(i api.RunInfo) bool { return i.ID == r.ID })
 		if at >= 0 {
 			infos[at].Until, infos[at].MaxFailures = r.Until, r.MaxFailures
 			continue
@@ -42,13 +43,13 @@ func (d *Daemon) Runs(context.Context) ([]web.RunInfo, error) {
 		}
 		infos = append(infos, info)
 	}
-	slices.SortFunc(infos, func(a, b web.RunInfo) int { return cmp.Or(b.Started.Compare(a.Started), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(infos, func(a, b api.RunInfo) int { return cmp.Or(b.Started.Compare(a.Started), cmp.Compare(a.ID, b.ID)) })
 	return infos, nil
 }
 
 // storedInfo describes a run of another process, which may be dead or may lead the site now.
-func (in *installer) storedInfo(r store.Run) (web.RunInfo, error) {
-	info := web.RunInfo{
+func (in *installer) storedInfo(r store.Run) (api.RunInfo, error) {
+	info := api.RunInfo{
 		ID: r.ID, Cluster: r.Cluster, Started: r.Started, Finished: r.Finished, Site: r.Site, Until: r.Until, MaxFailures: r.MaxFailures,
 		Stopped: r.Stopped, Nodes: len(r.Nodes), States: map[string]int{},
 	}
@@ -63,10 +64,10 @@ func (in *installer) storedInfo(r store.Run) (web.RunInfo, error) {
 			continue
 		}
 		info.States[n.State]++
-		switch state := install.State(n.State); {
-		case state == install.Failed:
+		switch state := lifecycle.State(n.State); {
+		case state == lifecycle.Failed:
 			summary.Failed = append(summary.Failed, n)
-		case state == install.Held:
+		case state == lifecycle.Held:
 			summary.Held = append(summary.Held, n)
 		case r.Finished.IsZero():
 			summary.Unfinished = append(summary.Unfinished, n)
@@ -87,8 +88,8 @@ func (in *installer) storedInfo(r store.Run) (web.RunInfo, error) {
 }
 
 // info describes a run of this process.
-func (in *installer) info(j typedJob[*installOp]) (web.RunInfo, error) {
-	info := web.RunInfo{
+func (in *installer) info(j typedJob[*installOp]) (api.RunInfo, error) {
+	info := api.RunInfo{
 		ID: j.past.ID, Cluster: j.past.Cluster, Started: j.past.Started, Site: in.opts.Site, By: j.past.By, After: j.after,
 		Nodes: len(j.nodes), States: map[string]int{},
 	}
@@ -111,10 +112,10 @@ func (in *installer) info(j typedJob[*installOp]) (web.RunInfo, error) {
 }
 
 // summaryOf copies a summary. Its lists are never nil, because JSON would have null for them.
-func summaryOf(run string, s install.Summary) *web.RunSummary {
+func summaryOf(run string, s install.Summary) *api.RunSummary {
 	list := func(nodes []store.Node) []store.Node { return append([]store.Node{}, nodes...) }
-	return &web.RunSummary{
+	return &api.RunSummary{
 		Run: run, Done: list(s.Done), Failed: list(s.Failed), Held: list(s.Held), Unfinished: list(s.Unfinished),
-		Skipped: append([]install.PlanNode{}, s.Skipped...),
+		Skipped: append([]api.PlanNode{}, s.Skipped...),
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // installer plans and starts installations: those that people order, those that a commit calls for, and interrupted ones.
@@ -39,14 +39,14 @@ type installOp struct {
 	l         *leading
 	by        string
 	// request is nil unless an operator has made one.
-	request *web.RunRequest
+	request *api.RunRequest
 	// makePlan returns the plan. It is called once.
 	makePlan func(context.Context) (install.Plan, error)
 	// marks are for nodes that autoInstall installs. They are stored before any machine is touched.
 	marks map[string]string
 
 	plan  install.Plan
-	goals map[string]install.Goal // by the names of the nodes
+	goals map[string]api.Goal // by the names of the nodes
 	// enlisted is closed by the first event of the run. From then on the boot services know its nodes.
 	enlisted     chan struct{}
 	enlistedOnce sync.Once
@@ -57,18 +57,18 @@ type installOp struct {
 }
 
 // idleActions leave a node as it is.
-var idleActions = []install.Action{install.ActionSkip, install.ActionDone, install.ActionHold, install.ActionFail}
+var idleActions = []api.Action{api.ActionSkip, api.ActionDone, api.ActionHold, api.ActionFail}
 
 // Plan implements operation.
 func (o *installOp) Plan(ctx context.Context) (p planned, err error) {
 	if o.plan, err = o.makePlan(ctx); err != nil {
 		return p, err
 	}
-	o.goals, o.enlisted = map[string]install.Goal{}, make(chan struct{})
+	o.goals, o.enlisted = map[string]api.Goal{}, make(chan struct{})
 	p = planned{past: store.Past{ID: o.plan.RunID(), Cluster: o.plan.Cluster, By: o.by}, digest: o.plan.Digest()}
 	for _, n := range o.plan.Nodes {
 		o.goals[n.Node] = n.Until
-		if n.Action != install.ActionSkip {
+		if n.Action != api.ActionSkip {
 			p.nodes = append(p.nodes, n.Node)
 			p.past.Nodes, p.past.Target = len(p.nodes), string(n.Until) // without a requested goal, any node's will do
 		}
@@ -76,8 +76,8 @@ func (o *installOp) Plan(ctx context.Context) (p planned, err error) {
 			p.touches = append(p.touches, n.Node)
 		}
 	}
-	p.passive = p.touches == nil && !slices.ContainsFunc(o.plan.Bootstrap, func(s install.PlanStep) bool { return s.Action == install.StepRun })
-	p.claimsNothing, p.changed = len(p.nodes) == 0, web.PlanChanged(web.PlanAnswer{Digest: p.digest, Plan: o.plan})
+	p.passive = p.touches == nil && !slices.ContainsFunc(o.plan.Bootstrap, func(s api.PlanStep) bool { return s.Action == api.StepRun })
+	p.claimsNothing, p.changed = len(p.nodes) == 0, api.PlanChanged(api.PlanAnswer{Digest: p.digest, Plan: o.plan.Show()})
 	return p, nil
 }
 
@@ -159,13 +159,13 @@ func (o *installOp) newJob(ctx context.Context) *job {
 
 // Start executes the plan that a person has seen and confirmed by its digest. If the plan is different
 // now, nothing is started, and the error has the new plan.
-func (d *Daemon) Start(ctx context.Context, r web.RunRequest) (web.RunInfo, error) {
+func (d *Daemon) Start(ctx context.Context, r api.RunRequest) (api.RunInfo, error) {
 	if plan, shown := d.plans.findPlan(r.Digest, d.inventory.newestGeneration()); shown && d.own { // a command shows the progress of its downloads before it shows the run
 		if err := cmp.Or(d.host.Prepare(ctx, plan), ctx.Err()); err != nil {
-			return web.RunInfo{}, err
+			return api.RunInfo{}, err
 		}
 	}
-	op := &installOp{installer: d.installer, by: web.Caller(ctx), request: &r}
+	op := &installOp{installer: d.installer, by: api.Caller(ctx), request: &r}
 	op.makePlan = func(ctx context.Context) (install.Plan, error) {
 		if plan, shown := d.plans.findPlan(r.Digest, d.inventory.newestGeneration()); shown {
 			return plan, nil
@@ -181,7 +181,7 @@ func (d *Daemon) Start(ctx context.Context, r web.RunRequest) (web.RunInfo, erro
 		return op.newJob(running), nil
 	})
 	if err != nil {
-		return web.RunInfo{}, err
+		return api.RunInfo{}, err
 	}
 	return d.installer.info(typedJob[*installOp]{j, op})
 }

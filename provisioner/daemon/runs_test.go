@@ -8,8 +8,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // The pauses between failed runs grow to a minute. A successful run ends them.
@@ -102,11 +102,11 @@ func TestARunThatCannotBeginIsNotTriedAgain(t *testing.T) {
 	d := newDaemon(t, host)
 	start(t, d, generation("1", node("a", true)))
 	noted(t, d)
-	answer, err := d.Plan(t.Context(), web.RunRequest{Cluster: "demo"})
+	answer, err := d.Plan(t.Context(), api.RunRequest{Cluster: "demo"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	begun, err := d.Start(t.Context(), web.RunRequest{Cluster: "demo", Digest: answer.Digest})
+	begun, err := d.Start(t.Context(), api.RunRequest{Cluster: "demo", Digest: answer.Digest})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,22 +129,22 @@ func TestARunThatCannotBeginIsNotTriedAgain(t *testing.T) {
 func TestARequestThatCannotBeMeantIsRefused(t *testing.T) {
 	t.Parallel()
 	d := newDaemon(t, &fakeHost{state: openState(t)})
-	if _, err := d.Plan(t.Context(), web.RunRequest{Cluster: "demo"}); !errors.Is(err, web.ErrUnavailable) {
+	if _, err := d.Plan(t.Context(), api.RunRequest{Cluster: "demo"}); !errors.Is(err, api.ErrUnavailable) {
 		t.Errorf("a plan before the daemon leads: %v", err)
 	}
 	start(t, d, generation("1", node("a", true)))
-	for _, r := range []web.RunRequest{
+	for _, r := range []api.RunRequest{
 		{Cluster: "other"}, {Cluster: "demo", Nodes: "b"}, {Cluster: "demo", Until: "done"}, {Cluster: "demo", MaxFailures: "-1"},
 		{Cluster: "demo", Selector: "=="}, {Cluster: "demo", Reinstall: "b"}, {Cluster: "demo", Exclude: "a["},
 	} {
-		if _, err := d.Plan(t.Context(), r); !errors.Is(err, web.ErrInvalid) {
+		if _, err := d.Plan(t.Context(), r); !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("%+v is answered by %v, want that it is invalid", r, err)
 		}
 	}
 	for _, err := range []error{
 		d.Stop(t.Context(), "demo"), d.Release(t.Context(), "demo", "a"), d.Hold(t.Context(), store.Hold{Cluster: "demo", Node: "b"}),
 	} {
-		if !errors.Is(err, web.ErrNotFound) {
+		if !errors.Is(err, api.ErrNotFound) {
 			t.Errorf("what is not there is answered by %v", err)
 		}
 	}
@@ -156,13 +156,14 @@ func TestI13APlanThatAcceptsDataLossIsNotStartedForOneThatDoesNot(t *testing.T) 
 	t.Parallel()
 	d := newDaemon(t, &fakeHost{state: openState(t)})
 	start(t, d, versions("g1", "v1.14.1"))
-	careful, errCareful := d.Plan(t.Context(), web.RunRequest{Cluster: "demo"})
-	other, errOther := d.Plan(t.Context(), web.RunRequest{Cluster: "demo", AcceptDataLoss: true})
-	info, err := d.Start(t.Context(), web.RunRequest{Cluster: "demo", Digest: careful.Digest})
+	careful, errCareful := d.Plan(t.Context(), api.RunRequest{Cluster: "demo"})
+	other, errOther := d.Plan(t.Context(), api.RunRequest{Cluster: "demo", AcceptDataLoss: true})
+	shown, _ := d.plans.findPlan(careful.Digest, d.inventory.newestGeneration())
+	info, err := d.Start(t.Context(), api.RunRequest{Cluster: "demo", Digest: careful.Digest})
 	if err := errors.Join(errCareful, errOther, err); err != nil {
 		t.Fatal(err)
 	}
-	if info.ID != careful.Plan.RunID() || careful.Digest == other.Digest {
-		t.Errorf("the run %s was started, want %s; the digests are %s and %s", info.ID, careful.Plan.RunID(), careful.Digest, other.Digest)
+	if info.ID != shown.RunID() || careful.Digest == other.Digest {
+		t.Errorf("the run %s was started, want %s; the digests are %s and %s", info.ID, shown.RunID(), careful.Digest, other.Digest)
 	}
 }

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // suspender begins and ends the suspensions of clusters (I19). They are only in the state, which other controllers share.
@@ -27,18 +27,18 @@ type suspender struct {
 	queue       *rolloutQueue
 }
 
-// Suspensions implements web.Controller.
-func (d *Daemon) Suspensions(context.Context) ([]web.Suspension, error) {
+// Suspensions implements api.Controller.
+func (d *Daemon) Suspensions(context.Context) ([]api.Suspension, error) {
 	return d.suspender.suspensions()
 }
 
-func (su *suspender) suspensions() ([]web.Suspension, error) {
+func (su *suspender) suspensions() ([]api.Suspension, error) {
 	g := su.inventory.newestGeneration()
 	found, err := su.readSuspensions(g)
 	if err != nil {
 		return nil, err
 	}
-	var all []web.Suspension
+	var all []api.Suspension
 	for _, s := range found.stored {
 		for _, name := range found.clustersOf(s) {
 			shown := shownSuspension(s, name)
@@ -49,27 +49,27 @@ func (su *suspender) suspensions() ([]web.Suspension, error) {
 			all = append(all, shown)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b web.Suspension) int { return cmp.Compare(a.Cluster, b.Cluster) })
+	slices.SortStableFunc(all, func(a, b api.Suspension) int { return cmp.Compare(a.Cluster, b.Cluster) })
 	return all, nil
 }
 
-func shownSuspension(s store.Suspension, cluster string) web.Suspension {
-	return web.Suspension{Cluster: cluster, Cause: s.Cause, Reason: s.Reason, By: s.By, Since: s.Since, Kind: s.Kind}
+func shownSuspension(s store.Suspension, cluster string) api.Suspension {
+	return api.Suspension{Cluster: cluster, Cause: s.Cause, Reason: s.Reason, By: s.By, Since: s.Since, Kind: s.Kind}
 }
 
-// Suspend implements web.Controller. It does not wait until the interrupted work has ended.
-func (d *Daemon) Suspend(ctx context.Context, cluster, reason string) (web.Suspension, error) {
+// Suspend implements api.Controller. It does not wait until the interrupted work has ended.
+func (d *Daemon) Suspend(ctx context.Context, cluster, reason string) (api.Suspension, error) {
 	if g := d.inventory.newestGeneration(); len(nodesIn(g, cluster)) == 0 {
-		return web.Suspension{}, refuseCluster(cluster)
+		return api.Suspension{}, refuseCluster(cluster)
 	}
 	if err := d.open.overtakeJobs(cluster); err != nil {
-		return web.Suspension{}, err
+		return api.Suspension{}, err
 	}
-	s, err := d.suspender.suspend(store.Suspension{Cluster: cluster, Cause: store.SuspendedByRequest, Reason: reason, By: web.Caller(ctx)}, stopped{})
+	s, err := d.suspender.suspend(store.Suspension{Cluster: cluster, Cause: store.SuspendedByRequest, Reason: reason, By: api.Caller(ctx)}, stopped{})
 	return shownSuspension(s, cluster), err
 }
 
-func refuseCluster(name string) error { return web.NotFound("the inventory has no cluster %s", name) }
+func refuseCluster(name string) error { return api.NotFound("the inventory has no cluster %s", name) }
 
 // suspend is the only way in which a suspension begins (I19). It replaces one with the same cause and kind, and interrupts
 // the automatic jobs. The targets are stored afterwards, because it takes time to render many configs.
@@ -126,8 +126,8 @@ func (su *suspender) interruptAutomatic(cluster string) {
 	}
 }
 
-// Resume implements web.Controller. It fetches first, because the stopped change may have been reverted since the last poll.
-func (d *Daemon) Resume(ctx context.Context, cluster string) ([]web.Suspension, error) {
+// Resume implements api.Controller. It fetches first, because the stopped change may have been reverted since the last poll.
+func (d *Daemon) Resume(ctx context.Context, cluster string) ([]api.Suspension, error) {
 	if err := d.inventory.fetch(ctx); err != nil {
 		return nil, err
 	}
@@ -135,7 +135,7 @@ func (d *Daemon) Resume(ctx context.Context, cluster string) ([]web.Suspension, 
 	if err := d.suspender.forgetDeclined(cluster); err != nil {
 		return nil, err
 	}
-	var ended []web.Suspension
+	var ended []api.Suspension
 	for { // another controller may rewrite a suspension between the read and the write
 		found, err := d.suspender.readSuspensions(g)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
@@ -153,7 +153,7 @@ func (d *Daemon) Resume(ctx context.Context, cluster string) ([]web.Suspension, 
 	}
 	switch {
 	case len(ended) > 0:
-		d.events.announce(cluster, "", lifecycle.Pending, cluster+kinds.WasResumed+cmp.Or(web.Caller(ctx), "an operator"), nil)
+		d.events.announce(cluster, "", lifecycle.Pending, cluster+kinds.WasResumed+cmp.Or(api.Caller(ctx), "an operator"), nil)
 		d.suspender.lookAgain()
 	case len(nodesIn(g, cluster)) == 0:
 		return nil, refuseCluster(cluster)
@@ -175,7 +175,7 @@ func (su *suspender) lookAgain() {
 // errSuspended is wrapped by the error that refuses automatic work.
 var errSuspended = errors.New("automatic work is suspended")
 
-type suspendedError struct{ web.Suspension }
+type suspendedError struct{ api.Suspension }
 
 func (suspendedError) Unwrap() error { return errSuspended }
 func (s suspendedError) Error() string {
@@ -235,12 +235,12 @@ func (su *suspender) settleSuspensions(g source.Generation, cluster string) erro
 	return err
 }
 
-// Suspend implements web.Controller.
-func (o *Own) Suspend(ctx context.Context, cluster, reason string) (web.Suspension, error) {
-	return o.Daemon.Suspend(web.OnBehalfOf(ctx, o.user), cluster, reason)
+// Suspend implements api.Controller.
+func (o *Own) Suspend(ctx context.Context, cluster, reason string) (api.Suspension, error) {
+	return o.Daemon.Suspend(api.OnBehalfOf(ctx, o.user), cluster, reason)
 }
 
-// Resume implements web.Controller.
-func (o *Own) Resume(ctx context.Context, cluster string) ([]web.Suspension, error) {
-	return o.Daemon.Resume(web.OnBehalfOf(ctx, o.user), cluster)
+// Resume implements api.Controller.
+func (o *Own) Resume(ctx context.Context, cluster string) ([]api.Suspension, error) {
+	return o.Daemon.Resume(api.OnBehalfOf(ctx, o.user), cluster)
 }

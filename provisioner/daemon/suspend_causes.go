@@ -7,11 +7,12 @@ import (
 
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func stoppedPlan(plan rollout.Plan) stopped {
@@ -29,7 +30,7 @@ func (su *suspender) suspendFor(ctx context.Context, cause, cluster string, what
 	if g := su.inventory.newestGeneration(); len(nodesIn(g, cluster)) == 0 {
 		return nil
 	}
-	_, err := su.suspend(store.Suspension{Cluster: cluster, Cause: cause, By: web.Caller(ctx)}, what)
+	_, err := su.suspend(store.Suspension{Cluster: cluster, Cause: cause, By: api.Caller(ctx)}, what)
 	return err
 }
 
@@ -104,7 +105,7 @@ func (o *rolloutOp) suspendForDowngrade() error {
 func (su *suspender) suspendForFailure(failed planned, nodes []rollout.Record) {
 	past, what := failed.past, failed.changes.narrowToFailed(nodes)
 	reason := "in the " + past.What() + " " + past.ID
-	if i := slices.IndexFunc(nodes, func(n rollout.Record) bool { return n.State == rollout.Failed }); i >= 0 {
+	if i := slices.IndexFunc(nodes, func(n rollout.Record) bool { return n.State == lifecycle.Failed }); i >= 0 {
 		reason = nodes[i].Node + " (" + string(nodes[i].Verdict) + ") " + reason
 	}
 	if _, err := su.suspend(store.Suspension{Cluster: past.Cluster, Cause: store.SuspendedByFailure, Reason: reason}, what); err != nil {

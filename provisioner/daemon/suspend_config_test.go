@@ -10,10 +10,11 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // undoing is a host whose first node with a config other than "old" undoes it.
@@ -29,7 +30,7 @@ func (undoing) AskedValues(_ source.Generation, n inventory.Node, values []strin
 	return slices.DeleteFunc(slices.Clone(values), func(v string) bool { return !slices.Contains(strings.Split(n.MachineConfig, ","), v) }), nil
 }
 
-func (h undoing) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generation, _ *install.Controller, _ func(store.Event)) (Upgrade, error) {
+func (h undoing) Upgrade(_ context.Context, r api.UpgradeRequest, g source.Generation, _ *install.Controller, _ func(store.Event)) (Upgrade, error) {
 	return undone{&upgradeOf{h.upgrading, r, g.Tree}}, nil
 }
 
@@ -55,7 +56,7 @@ func (u undone) Run(ctx context.Context, plan rollout.Plan) (rollout.Result, err
 	if err := run(ctx); err != nil {
 		return rollout.Result{}, err
 	}
-	return rollout.Result{Nodes: []rollout.Record{{Node: plan.Nodes[0].Node, State: rollout.Failed, Verdict: rollout.VerdictUndone}}}, rollout.ErrFailed
+	return rollout.Result{Nodes: []rollout.Record{{Node: plan.Nodes[0].Node, State: lifecycle.Failed, Verdict: rollout.VerdictUndone}}}, rollout.ErrFailed
 }
 
 // configs returns an inventory with a node for each machine config.

@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -44,7 +45,7 @@ func (s stopped) allValues() []string {
 func (s stopped) narrowToFailed(records []rollout.Record) stopped {
 	var suspects []string
 	for _, r := range records {
-		if r.State == rollout.Failed {
+		if r.State == lifecycle.Failed {
 			suspects = append(suspects, s.values[r.Node]...)
 		}
 	}

@@ -13,10 +13,10 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 const good, bad, fixed = "v1.13.9", "v1.14.1", "v1.14.2"
@@ -102,7 +102,7 @@ func (s *site) resume(cluster string) {
 	must(s.t, err)
 }
 
-func (s *site) command(r web.UpgradeRequest) {
+func (s *site) command(r api.UpgradeRequest) {
 	plan, err := s.PlanUpgrade(s.t.Context(), r)
 	must(s.t, err)
 	r.Digest = plan.Digest
@@ -151,7 +151,7 @@ func TestI19ADowngradeIsNotUndoneAndARevertEndsItsSuspension(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, openState(t), versions("g1", bad, bad), done)
-		s.command(web.UpgradeRequest{Cluster: "demo", Nodes: "node-1", To: good, Downgrade: true})
+		s.command(api.UpgradeRequest{Cluster: "demo", Nodes: "node-1", To: good, Downgrade: true})
 		s.expect("after the downgrade", "demo downgrade", 2)
 		s.Apply(versions("pin", good, bad))
 		s.expect("after the node was pinned", "demo downgrade", 0)
@@ -168,7 +168,7 @@ func TestI19OnlyResumeEndsASuspensionWithoutATarget(t *testing.T) {
 	for cause, suspend := range map[string]func(*site){
 		"suspend": (*site).suspendNow,
 		"stop": func(s *site) {
-			if err := s.Stop(s.t.Context(), "demo"); !errors.Is(err, web.ErrNotFound) {
+			if err := s.Stop(s.t.Context(), "demo"); !errors.Is(err, api.ErrNotFound) {
 				s.t.Errorf("a stop of nothing: %v", err)
 			}
 		},
@@ -180,7 +180,7 @@ func TestI19OnlyResumeEndsASuspensionWithoutATarget(t *testing.T) {
 				suspend(s)
 				s.Apply(versions("g2", bad))
 				s.expect("after a commit", "demo "+cause, 0)
-				s.command(web.UpgradeRequest{Cluster: "demo"})
+				s.command(api.UpgradeRequest{Cluster: "demo"})
 				s.expect("after a person's upgrade", "demo "+cause, 1)
 				s.Apply(renamed(versions("g3", fixed)))
 				s.expect("after a rename", "quay "+cause, 0)
@@ -227,7 +227,7 @@ func TestI19AStopDuringAnInstallationAlsoStopsTheUpgradeBehindIt(t *testing.T) {
 // failingRemoval is a host whose removals fail.
 type failingRemoval struct{ *upgrading }
 
-func (failingRemoval) Removal(context.Context, web.RemovalRequest, string, source.Generation, func(store.Event)) (Removal, error) {
+func (failingRemoval) Removal(context.Context, api.RemovalRequest, string, source.Generation, func(store.Event)) (Removal, error) {
 	return undrained{}, nil
 }
 
@@ -247,7 +247,7 @@ func TestI19AFailedRemovalSuspendsItsCluster(t *testing.T) {
 		h, d := newUpgrading(t, openState(t), done)
 		d.host = failingRemoval{h}
 		s := &site{t, d, h, start(t, d, versions("g1", good))}
-		_, err := d.StartRemoval(t.Context(), web.RemovalRequest{Cluster: "demo", Node: "node-1"})
+		_, err := d.StartRemoval(t.Context(), api.RemovalRequest{Cluster: "demo", Node: "node-1"})
 		must(t, err)
 		s.expect("after the failure", "demo failure", 0)
 	})

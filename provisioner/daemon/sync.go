@@ -7,16 +7,16 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // syncs returns a function that gives a node's part of the newest comparison. What was not compared, or has changed since,
 // is Unknown (I14). l is nil unless the daemon leads.
-func (pr *prober) syncs(l *leading, g source.Generation, records []store.Node) func(inventory.Node, web.NodeHealth) web.NodeSync {
+func (pr *prober) syncs(l *leading, g source.Generation, records []store.Node) func(inventory.Node, api.NodeHealth) api.NodeSync {
 	comparisons := pr.comparisons.listComparisons()
-	running, differs, pending, changed := map[string]web.RunningNode{}, map[string][]string{}, map[string][]string{}, lastChanges(records)
+	running, differs, pending, changed := map[string]api.RunningNode{}, map[string][]string{}, map[string][]string{}, lastChanges(records)
 	for name, c := range comparisons {
 		for _, n := range c.Running {
 			running[name+"/"+n.Node] = n
@@ -32,15 +32,15 @@ func (pr *prober) syncs(l *leading, g source.Generation, records []store.Node) f
 			}
 		}
 	}
-	return func(n inventory.Node, health web.NodeHealth) web.NodeSync {
+	return func(n inventory.Node, health api.NodeHealth) api.NodeSync {
 		c, found := comparisons[n.Cluster]
 		ran, answered := running[n.ID()]
-		s := web.NodeSync{Status: web.SyncUnknown, Checked: c.Time}
+		s := api.NodeSync{Status: api.SyncUnknown, Checked: c.Time}
 		switch {
 		case pr.own:
-			return web.Unprobed(n.Cluster, n.Name).Sync
+			return api.Unprobed(n.Cluster, n.Name).Sync
 		case l == nil || !found:
-			return web.NodeSync{Status: web.SyncUnknown, Message: "this controller has not compared its cluster"}
+			return api.NodeSync{Status: api.SyncUnknown, Message: "this controller has not compared its cluster"}
 		case changed[n.ID()].After(c.Time), health.Checked.After(c.Time) && knownToDiffer(health.TalosVersion, ran.TalosVersion):
 			s.Message, s.Changed = "it has changed since the last comparison", true
 		case c.Time.Before(g.Loaded):
@@ -48,15 +48,15 @@ func (pr *prober) syncs(l *leading, g source.Generation, records []store.Node) f
 		case c.Stale(time.Now()):
 			s.Message = "the last comparison is too old"
 		case len(differs[n.ID()]) > 0:
-			s.Status, s.Message = web.OutOfSync, strings.Join(differs[n.ID()], "; ")
+			s.Status, s.Message = api.OutOfSync, strings.Join(differs[n.ID()], "; ")
 		case !answered:
 			s.Message = "it was not included in the last comparison"
 		case ran.Partial:
 			s.Message = "it was not fully compared; " + advice.Plan.Of(n.Cluster).Inline() + " says why"
 		case len(pending[n.ID()]) > 0:
-			s.Status, s.Message = web.SyncPending, strings.Join(pending[n.ID()], "; ")
+			s.Status, s.Message = api.SyncPending, strings.Join(pending[n.ID()], "; ")
 		default:
-			s.Status = web.Synced
+			s.Status = api.Synced
 		}
 		return s
 	}

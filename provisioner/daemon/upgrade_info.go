@@ -8,14 +8,14 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/fault"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Upgrades returns the newest rolling upgrade of each cluster. They include upgrades that wait.
-func (d *Daemon) Upgrades(context.Context) ([]web.UpgradeInfo, error) {
+func (d *Daemon) Upgrades(context.Context) ([]api.UpgradeInfo, error) {
 	all, err := d.rollouts.listUpgrades()
 	if err != nil {
 		return nil, err
@@ -36,8 +36,8 @@ func (d *Daemon) Upgrades(context.Context) ([]web.UpgradeInfo, error) {
 }
 
 // listUpgrades joins the rollouts of the state with the jobs and the requests of this process.
-func (ro *rolloutRunner) listUpgrades() ([]web.UpgradeInfo, error) {
-	all, err := web.UpgradesOf(ro.opts.Store)
+func (ro *rolloutRunner) listUpgrades() ([]api.UpgradeInfo, error) {
+	all, err := api.UpgradesOf(ro.opts.Store)
 	if err != nil {
 		return nil, err
 	}
@@ -48,8 +48,8 @@ func (ro *rolloutRunner) listUpgrades() ([]web.UpgradeInfo, error) {
 	requested := ro.queue.copyRequests()
 	jobs := newestJobsOf[*rolloutOp](ro.jobs)
 	for cluster, r := range requested {
-		if !slices.ContainsFunc(all, func(u web.UpgradeInfo) bool { return u.Cluster == cluster }) && jobs[cluster].job == nil {
-			all = append(all, web.UpgradeInfo{ID: r.Run, Cluster: cluster, Software: kindOf(r.Request).Stored, By: r.By, Nodes: []web.UpgradeNode{}})
+		if !slices.ContainsFunc(all, func(u api.UpgradeInfo) bool { return u.Cluster == cluster }) && jobs[cluster].job == nil {
+			all = append(all, api.UpgradeInfo{ID: r.Run, Cluster: cluster, Software: kindOf(r.Request).Stored, By: r.By, Nodes: []api.UpgradeNode{}})
 		}
 	}
 	listed := map[string]bool{}
@@ -65,7 +65,7 @@ func (ro *rolloutRunner) listUpgrades() ([]web.UpgradeInfo, error) {
 	}
 	for cluster, j := range jobs {
 		if !listed[cluster] { // it is not in the store until it has touched a node
-			info := web.UpgradeInfo{ID: j.past.ID, Cluster: cluster, Software: j.past.Kind, Target: j.past.Target, Started: j.past.Started, Nodes: []web.UpgradeNode{}}
+			info := api.UpgradeInfo{ID: j.past.ID, Cluster: cluster, Software: j.past.Kind, Target: j.past.Target, Started: j.past.Started, Nodes: []api.UpgradeNode{}}
 			describeRollout(j, &info)
 			if err := describeEndedTurns(j, &info); err != nil {
 				return nil, err
@@ -82,7 +82,7 @@ func (ro *rolloutRunner) listUpgrades() ([]web.UpgradeInfo, error) {
 }
 
 // describeWait adds what the request waits for.
-func (r *requestedUpgrade) describeWait(info *web.UpgradeInfo, holders []store.Holder) {
+func (r *requestedUpgrade) describeWait(info *api.UpgradeInfo, holders []store.Holder) {
 	info.Waits, info.Until = cmp.Or(r.waits, "the next reconciliation of the cluster"), r.backoff.until
 	if r.isBehindJob() {
 		info.Waits = describeEndOf(r.behind)
@@ -99,7 +99,7 @@ func isHeld(holders []store.Holder, cluster string) bool {
 }
 
 // describeRollout adds what this process knows about its upgrade.
-func describeRollout(j typedJob[*rolloutOp], info *web.UpgradeInfo) {
+func describeRollout(j typedJob[*rolloutOp], info *api.UpgradeInfo) {
 	info.By, info.After, info.Active, info.Request = j.past.By, j.after, j.active(), new(j.adapter.request)
 	if info.Active {
 		for _, stop := range j.adapter.plan.Stops {
@@ -116,7 +116,7 @@ func describeRollout(j typedJob[*rolloutOp], info *web.UpgradeInfo) {
 }
 
 // describeEndedTurns adds the nodes of a config change that has given its place in the store back to a stopped rollout.
-func describeEndedTurns(j typedJob[*rolloutOp], info *web.UpgradeInfo) error {
+func describeEndedTurns(j typedJob[*rolloutOp], info *api.UpgradeInfo) error {
 	if j.active() || j.adapter.stored.run.Finished.IsZero() || len(j.adapter.result.Nodes) == 0 {
 		return nil
 	}
@@ -125,20 +125,20 @@ func describeEndedTurns(j typedJob[*rolloutOp], info *web.UpgradeInfo) error {
 }
 
 // upgradeInfo describes an upgrade that has just begun.
-func (j *job) upgradeInfo() web.UpgradeInfo {
-	return web.UpgradeInfo{
-		ID: j.past.ID, Cluster: j.past.Cluster, Software: j.past.Kind, Target: j.past.Target, Active: true, By: j.past.By, After: j.after, Nodes: []web.UpgradeNode{},
+func (j *job) upgradeInfo() api.UpgradeInfo {
+	return api.UpgradeInfo{
+		ID: j.past.ID, Cluster: j.past.Cluster, Software: j.past.Kind, Target: j.past.Target, Active: true, By: j.past.By, After: j.after, Nodes: []api.UpgradeNode{},
 	}
 }
 
 // abandoned describes an upgrade that has just been abandoned.
-func (d *Daemon) abandoned(ctx context.Context, result rollout.Result) (web.UpgradeInfo, error) {
+func (d *Daemon) abandoned(ctx context.Context, result rollout.Result) (api.UpgradeInfo, error) {
 	all, err := d.Upgrades(ctx)
 	if err != nil {
-		return web.UpgradeInfo{}, err
+		return api.UpgradeInfo{}, err
 	}
-	info := web.UpgradeInfo{ID: result.Run, Cluster: result.Cluster} // it is not listed if it has touched no node
-	if i := slices.IndexFunc(all, func(u web.UpgradeInfo) bool { return u.Cluster == result.Cluster }); i >= 0 {
+	info := api.UpgradeInfo{ID: result.Run, Cluster: result.Cluster} // it is not listed if it has touched no node
+	if i := slices.IndexFunc(all, func(u api.UpgradeInfo) bool { return u.Cluster == result.Cluster }); i >= 0 {
 		info = all[i]
 	}
 	err = convert(result, &info.Abandoned)

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/job/rollout/schedule"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // storedRollout is what the state has of a rollout. It is zero if the rollout has touched no node, or is not the cluster's newest.
@@ -55,10 +55,10 @@ func (s storedRollout) orPlanned(plan rollout.Plan) storedRollout {
 }
 
 // progress is the only count of a rollout's nodes. They are those with a record, and those that its plan has left.
-func (s storedRollout) progress(active bool) (p web.RolloutProgress) {
-	left := cmp.Or(s.run.Remaining, &schedule.Remaining{})
+func (s storedRollout) progress(active bool) (p api.RolloutProgress) {
+	left := cmp.Or(s.run.Remaining, &api.Remaining{})
 	if completed := !s.run.Finished.IsZero() && s.run.Stopped == ""; completed {
-		left = &schedule.Remaining{}
+		left = &api.Remaining{}
 	} else if active {
 		p.MinutesLeft = left.MinutesLeft(time.Now())
 	}
@@ -68,23 +68,23 @@ func (s storedRollout) progress(active bool) (p web.RolloutProgress) {
 		delete(uncounted, n.Name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(uncounted)) {
-		s.count(&p, schedule.Node{Name: name, Role: uncounted[name].Role, Version: uncounted[name].From.String()})
+		s.count(&p, api.RemainingNode{Name: name, Role: uncounted[name].Role, Version: uncounted[name].From.String()})
 	}
 	return p
 }
 
-func (s storedRollout) count(p *web.RolloutProgress, n schedule.Node) {
+func (s storedRollout) count(p *api.RolloutProgress, n api.RemainingNode) {
 	r, begun := s.records[n.Name]
-	waiting := web.UpgradeNode{Node: n.Name, Role: n.Role, State: string(rollout.Pending), From: n.Version, Target: s.run.Target.String(), Since: r.Since}
+	waiting := api.UpgradeNode{Node: n.Name, Role: n.Role, State: string(lifecycle.Pending), From: n.Version, Target: s.run.Target.String(), Since: r.Since}
 	switch p.Nodes++; {
-	case r.State == rollout.Upgraded && kinds.Of(s.run.Software).Versioned() && r.Target.Compare(s.run.Target) < 0:
+	case r.State == lifecycle.Upgraded && kinds.Of(s.run.Software).Versioned() && r.Target.Compare(s.run.Target) < 0:
 		waiting.From = r.Target.String() // it has only reached a stop
 		p.Waiting = append(p.Waiting, waiting)
-	case r.State == rollout.Upgraded:
+	case r.State == lifecycle.Upgraded:
 		p.Done++
-	case r.State == rollout.Held && r.Failure == "":
+	case r.State == lifecycle.Held && r.Failure == "":
 		p.Held++
-	case !begun, r.State == rollout.Pending:
+	case !begun, r.State == lifecycle.Pending:
 		waiting.Message = r.Message
 		p.Waiting = append(p.Waiting, waiting)
 	}
@@ -93,7 +93,7 @@ func (s storedRollout) count(p *web.RolloutProgress, n schedule.Node) {
 	}
 }
 
-func hasFailed(r rollout.Record) bool { return r.State == rollout.Failed || r.Failure != "" }
+func hasFailed(r rollout.Record) bool { return r.State == lifecycle.Failed || r.Failure != "" }
 
 // summarize writes the counts into an entry of the history. A failure stays there if the rollout is withdrawn afterwards.
 func (s storedRollout) summarize(past *store.Past) {

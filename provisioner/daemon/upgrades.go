@@ -8,22 +8,22 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // PlanUpgrade says what an upgrade would do.
-func (d *Daemon) PlanUpgrade(ctx context.Context, r web.UpgradeRequest) (web.UpgradePlanAnswer, error) {
-	_, answer, err := d.rollouts.previewRollout(ctx, r, web.Caller(ctx))
+func (d *Daemon) PlanUpgrade(ctx context.Context, r api.UpgradeRequest) (api.UpgradePlanAnswer, error) {
+	_, answer, err := d.rollouts.previewRollout(ctx, r, api.Caller(ctx))
 	return answer, err
 }
 
-func (ro *rolloutRunner) previewRollout(ctx context.Context, r web.UpgradeRequest, by string) (op *rolloutOp, answer web.UpgradePlanAnswer, err error) {
+func (ro *rolloutRunner) previewRollout(ctx context.Context, r api.UpgradeRequest, by string) (op *rolloutOp, answer api.UpgradePlanAnswer, err error) {
 	if op, err = ro.newRollout(ctx, r, by, false); err != nil {
 		return nil, answer, err
 	}
@@ -39,31 +39,31 @@ func (ro *rolloutRunner) previewRollout(ctx context.Context, r web.UpgradeReques
 }
 
 // SummarizeUpgrade is PlanUpgrade for the dashboard. A plan that cannot be started is an error.
-func (d *Daemon) SummarizeUpgrade(ctx context.Context, r web.UpgradeRequest) (summary web.Rollout, digest string, err error) {
-	op, answer, err := d.rollouts.previewRollout(ctx, r, web.Caller(ctx))
+func (d *Daemon) SummarizeUpgrade(ctx context.Context, r api.UpgradeRequest) (summary api.Rollout, digest string, err error) {
+	op, answer, err := d.rollouts.previewRollout(ctx, r, api.Caller(ctx))
 	if err != nil {
 		return summary, "", err
 	}
 	if err := cluster.Admit(op.plan, r.Continue); err != nil {
-		return summary, "", web.Invalid(err, advice.Resume.Of(r.Cluster).With("--dry-run").Inline()+" shows the plan")
+		return summary, "", api.Invalid(err, advice.Resume.Of(r.Cluster).With("--dry-run").Inline()+" shows the plan")
 	}
 	plan := op.plan
 	plan.Nodes = slices.SortedStableFunc(slices.Values(plan.Nodes), func(a, b rollout.PlanNode) int { return a.Position - b.Position })
 	summary = cluster.Summary(plan)
-	summary.Notes = append(summary.Notes, "It keeps the selection and the accepted risks of `"+commandline.OfRollout(kinds.Of(plan.Software), r)+"`")
+	summary.Notes = append(summary.Notes, "It keeps the selection and the accepted risks of `"+api.RolloutCommand(kinds.Of(plan.Software), r)+"`")
 	return summary, answer.Digest, nil
 }
 
 // withBusy puts another job first among the findings of a plan. busy may be nil.
-func withBusy(findings []rollout.Finding, busy *web.Error) []rollout.Finding {
+func withBusy(findings []finding.Finding, busy *api.Error) []finding.Finding {
 	if busy == nil {
 		return findings
 	}
 	// A rollout that is running needs no `resume`.
-	findings = slices.DeleteFunc(slices.Clone(findings), func(f rollout.Finding) bool { return f.Code == rollout.CodeUnfinished })
-	f := rollout.Find(rollout.CodeBusy, "", "%s", busy.Message)
+	findings = slices.DeleteFunc(slices.Clone(findings), func(f finding.Finding) bool { return f.Code == finding.CodeUnfinished })
+	f := finding.Find(finding.CodeBusy, "", "%s", busy.Message)
 	f.Hint = busy.Hint
-	return append([]rollout.Finding{f}, findings...)
+	return append([]finding.Finding{f}, findings...)
 }
 
 // convert copies a value into a type with the same JSON form.
@@ -77,16 +77,16 @@ func convert(from, to any) error {
 
 // StartUpgrade executes the plan that a person has seen and confirmed. It makes the plan again. If the
 // plan is different now, nothing is started.
-func (d *Daemon) StartUpgrade(ctx context.Context, r web.UpgradeRequest) (web.UpgradeInfo, error) {
+func (d *Daemon) StartUpgrade(ctx context.Context, r api.UpgradeRequest) (api.UpgradeInfo, error) {
 	j, err := d.runner.submit(ctx, r.Digest, func(running context.Context, l *leading) (*job, error) {
-		op, err := d.rollouts.newRollout(running, r, web.Caller(ctx), false)
+		op, err := d.rollouts.newRollout(running, r, api.Caller(ctx), false)
 		if err != nil {
 			return nil, err
 		}
 		return d.reconciler.newRequestedJob(l, op), nil
 	})
 	if err != nil {
-		return web.UpgradeInfo{}, err
+		return api.UpgradeInfo{}, err
 	}
 	return j.upgradeInfo(), nil
 }
@@ -122,19 +122,19 @@ func (d *Daemon) StopUpgrade(ctx context.Context, cluster string) error {
 	if err := errors.Join(err, d.open.overtakeJobs(cluster), d.queue.dropRequested(cluster), d.suspender.suspendFor(ctx, store.SuspendedByStop, cluster, what)); err != nil || waiting {
 		return err
 	}
-	return web.NotFound("no rollout of %s is active", cluster)
+	return api.NotFound("no rollout of %s is active", cluster)
 }
 
-// AbandonKind implements web.Controller.
-func (d *Daemon) AbandonKind(ctx context.Context, cluster, kind string) (web.UpgradeInfo, error) {
+// AbandonKind implements api.Controller.
+func (d *Daemon) AbandonKind(ctx context.Context, cluster, kind string) (api.UpgradeInfo, error) {
 	var run rollout.Run
 	found, err := d.opts.Store.UpgradeRun(cluster, &run)
 	if err != nil {
-		return web.UpgradeInfo{}, err
+		return api.UpgradeInfo{}, err
 	}
 	if asked, stored := kinds.Of(kind), kinds.Of(run.Software); found && run.Finished.IsZero() && asked.Stored != stored.Stored {
-		return web.UpgradeInfo{}, &web.Error{
-			Code: web.CodeBusy, Message: fmt.Sprintf("%s has no unfinished %s, but the unfinished %s %s, which was left unchanged", cluster, asked.Noun, stored.Noun, run.ID),
+		return api.UpgradeInfo{}, &api.Error{
+			Code: api.CodeBusy, Message: fmt.Sprintf("%s has no unfinished %s, but the unfinished %s %s, which was left unchanged", cluster, asked.Noun, stored.Noun, run.ID),
 			Hint: "end it with `" + kinds.GiveUpCommand(cluster, run.ID) + "`",
 		}
 	}
@@ -142,37 +142,37 @@ func (d *Daemon) AbandonKind(ctx context.Context, cluster, kind string) (web.Upg
 }
 
 // AbandonUpgrade ends an unfinished upgrade that is not active, and suspends the cluster.
-func (d *Daemon) AbandonUpgrade(ctx context.Context, cluster string) (web.UpgradeInfo, error) {
+func (d *Daemon) AbandonUpgrade(ctx context.Context, cluster string) (api.UpgradeInfo, error) {
 	l, err := d.leadership.leader()
 	if err != nil {
-		return web.UpgradeInfo{}, err
+		return api.UpgradeInfo{}, err
 	}
 	j, active := activeJobOf[*rolloutOp](d.jobs, cluster)
 	if active {
-		return web.UpgradeInfo{}, j.busy()
+		return api.UpgradeInfo{}, j.busy()
 	}
-	u, err := d.rollouts.newUpgrade(ctx, l, web.UpgradeRequest{Cluster: cluster}, d.inventory.pinned(ctx))
+	u, err := d.rollouts.newUpgrade(ctx, l, api.UpgradeRequest{Cluster: cluster}, d.inventory.pinned(ctx))
 	if err != nil {
-		return web.UpgradeInfo{}, err
+		return api.UpgradeInfo{}, err
 	}
 	what, found, err := d.rollouts.unfinishedRollout(cluster)
 	if err == nil && found {
 		err = errors.Join(d.suspender.suspendForAbandon(ctx, cluster, what), d.queue.dropRequested(cluster))
 	}
 	if err != nil {
-		return web.UpgradeInfo{}, err
+		return api.UpgradeInfo{}, err
 	}
 	result, err := u.Abandon(ctx)
 	if errors.Is(err, rollout.ErrNothingToContinue) {
 		if unbegun, err := d.closeUnbegun(ctx, cluster, record.OpenJob.IsRollout); unbegun.Run != "" || err != nil {
-			return web.UpgradeInfo{ID: unbegun.Run, Cluster: cluster, Software: kinds.Of(unbegun.Kind).Stored}, err
+			return api.UpgradeInfo{ID: unbegun.Run, Cluster: cluster, Software: kinds.Of(unbegun.Kind).Stored}, err
 		}
-		return web.UpgradeInfo{}, web.NotFound("%v", err)
+		return api.UpgradeInfo{}, api.NotFound("%v", err)
 	} else if err != nil {
-		return web.UpgradeInfo{}, err
+		return api.UpgradeInfo{}, err
 	}
 	if err := d.rollouts.closeRollout(cluster, result.Run); err != nil {
-		return web.UpgradeInfo{}, err
+		return api.UpgradeInfo{}, err
 	}
 	return d.abandoned(ctx, result)
 }

@@ -5,28 +5,27 @@ import (
 	"errors"
 
 	"github.com/talos-provision/provision/internal/fault"
-	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/diskwipe"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // wipeOp is the operation of a wipe. Only a request leads here: the daemon neither starts nor continues one.
 type wipeOp struct {
 	manual  *manualJobs
 	wipe    *cluster.Wipe
-	request web.WipeRequest
+	request api.WipeRequest
 	past    store.Past
 	target  record.Target
-	plan    web.WipePlan
+	plan    api.WipePlan
 }
 
-var wipeJobs = manualJob[web.WipeRequest, *wipeOp, web.WipeInfo]{(*manualJobs).newWipe, (*job).wipeInfo}
+var wipeJobs = manualJob[api.WipeRequest, *wipeOp, api.WipeInfo]{(*manualJobs).newWipe, (*job).wipeInfo}
 
-func (mj *manualJobs) newWipe(ctx context.Context, r web.WipeRequest, by string) (*wipeOp, error) {
+func (mj *manualJobs) newWipe(ctx context.Context, r api.WipeRequest, by string) (*wipeOp, error) {
 	g := mj.inventory.pinned(ctx)
 	target, err := mj.open.chooseTarget(g, r.Cluster, record.KindWipe, r.Node)
 	if err != nil {
@@ -65,50 +64,50 @@ func (o *wipeOp) describeOrder() (record.OpenJob, bool, error) {
 	r.OutsideWindow = false
 	r.AcceptDegradedStorage = false
 	r.Disks = diskwipe.StableNames(o.plan.Disks)
-	return describeNodeOrder(record.KindWipe, o.target, r, commandline.OfWipe(r))
+	return describeNodeOrder(record.KindWipe, o.target, r, api.WipeCommand(r))
 }
 
 // settleOrders implements listedOp.
 func (o *wipeOp) settleOrders(c *record.Cluster, end ending) { closeWhenDone(c, o.past.ID, end) }
 
-// PlanWipe implements web.Controller.
-func (d *Daemon) PlanWipe(ctx context.Context, r web.WipeRequest) (web.WipePlan, error) {
+// PlanWipe implements api.Controller.
+func (d *Daemon) PlanWipe(ctx context.Context, r api.WipeRequest) (api.WipePlan, error) {
 	op, busy, err := wipeJobs.plan(ctx, d.manual, r.Cluster, r)
 	if err != nil {
-		return web.WipePlan{}, err
+		return api.WipePlan{}, err
 	}
 	plan := op.plan
 	if busy != nil {
-		plan.Refusals, plan.Steps, plan.Command, plan.Digest = []web.Obstacle{busyObstacle(busy)}, []string{}, "", ""
+		plan.Refusals, plan.Steps, plan.Command, plan.Digest = []api.Obstacle{busyObstacle(busy)}, []string{}, "", ""
 	}
 	return plan, nil
 }
 
-// StartWipe implements web.Controller.
-func (d *Daemon) StartWipe(ctx context.Context, r web.WipeRequest) (web.WipeInfo, error) {
+// StartWipe implements api.Controller.
+func (d *Daemon) StartWipe(ctx context.Context, r api.WipeRequest) (api.WipeInfo, error) {
 	if r.Digest == "" {
-		return web.WipeInfo{}, errNoDigest()
+		return api.WipeInfo{}, errNoDigest()
 	}
 	return wipeJobs.start(ctx, d.manual, r.Digest, r)
 }
 
-func (j *job) wipeInfo(active bool) web.WipeInfo {
-	info := web.WipeInfo{ID: j.past.ID, Cluster: j.past.Cluster, Node: j.past.Target, By: j.past.By, After: j.after, Active: active}
+func (j *job) wipeInfo(active bool) api.WipeInfo {
+	info := api.WipeInfo{ID: j.past.ID, Cluster: j.past.Cluster, Node: j.past.Target, By: j.past.By, After: j.after, Active: active}
 	if !active {
 		info.Outcome, info.Error = j.outcome, fault.Text(j.err)
 	}
 	return info
 }
 
-// Wipes implements web.Controller.
-func (d *Daemon) Wipes(context.Context) ([]web.WipeInfo, error) { return wipeJobs.list(d.manual), nil }
+// Wipes implements api.Controller.
+func (d *Daemon) Wipes(context.Context) ([]api.WipeInfo, error) { return wipeJobs.list(d.manual), nil }
 
-// StartWipe implements web.Controller.
-func (o *Own) StartWipe(ctx context.Context, r web.WipeRequest) (web.WipeInfo, error) {
-	return o.Daemon.StartWipe(web.OnBehalfOf(ctx, o.user), r)
+// StartWipe implements api.Controller.
+func (o *Own) StartWipe(ctx context.Context, r api.WipeRequest) (api.WipeInfo, error) {
+	return o.Daemon.StartWipe(api.OnBehalfOf(ctx, o.user), r)
 }
 
 // WaitWipe is like Wait.
-func (o *Own) WaitWipe(ctx context.Context, id string) (web.WipeInfo, error) {
+func (o *Own) WaitWipe(ctx context.Context, id string) (api.WipeInfo, error) {
 	return wipeJobs.wait(ctx, o, id)
 }

@@ -8,12 +8,12 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // storedRun is the newest rollout of a cluster in the state. It is zero if there is none, and has no records if it is complete.
@@ -38,13 +38,13 @@ func (r storedRun) unfinished() bool { return r.ID != "" && r.Finished.IsZero() 
 func (r storedRun) incomplete() bool { return r.unfinished() || r.Stopped != "" || r.Withdrawn }
 
 func (r storedRun) failed() bool {
-	return slices.ContainsFunc(r.records, func(n rollout.Record) bool { return n.State == rollout.Failed })
+	return slices.ContainsFunc(r.records, func(n rollout.Record) bool { return n.State == lifecycle.Failed })
 }
 
 // leftNodes reports whether it has left a node failed or in the middle of its turn.
 func (r storedRun) leftNodes() bool {
 	return slices.ContainsFunc(r.records, func(n rollout.Record) bool {
-		return !slices.Contains([]rollout.State{rollout.Pending, rollout.Upgraded, rollout.Held}, n.State) && !slices.Contains(r.Excluded, n.Node)
+		return !slices.Contains([]lifecycle.State{lifecycle.Pending, lifecycle.Upgraded, lifecycle.Held}, n.State) && !slices.Contains(r.Excluded, n.Node)
 	})
 }
 
@@ -98,7 +98,7 @@ func (ro *rolloutRunner) endWithdrawn(ctx context.Context, g source.Generation, 
 
 // cleanUp ends the last rollout if the inventory has withdrawn it, and uncordons its healthy nodes. With all, it uncordons
 // the healthy nodes of every job that has ended.
-func (ro *rolloutRunner) cleanUp(ctx context.Context, g source.Generation, name string, all bool) (done web.Cleanup, err error) {
+func (ro *rolloutRunner) cleanUp(ctx context.Context, g source.Generation, name string, all bool) (done api.Cleanup, err error) {
 	run, err := lastRun(ro.opts.Store, name)
 	if err != nil || !all && !run.incomplete() {
 		return done, err
@@ -135,13 +135,13 @@ func (ro *rolloutRunner) cleanUp(ctx context.Context, g source.Generation, name 
 }
 
 // uncordon adds to a cleanup which nodes it has uncordoned, and why others stay cordoned.
-func (ro *rolloutRunner) uncordon(ctx context.Context, u Upgrade, run storedRun, all bool, done *web.Cleanup) error {
+func (ro *rolloutRunner) uncordon(ctx context.Context, u Upgrade, run storedRun, all bool, done *api.Cleanup) error {
 	result, err := u.Uncordon(ctx, all)
 	for _, n := range result.Nodes {
 		done.Uncordoned = append(done.Uncordoned, n.Node)
 	}
 	for _, f := range result.Findings {
-		done.Cordoned = append(done.Cordoned, web.Obstacle{Code: string(f.Code), Nodes: []string{f.Node}, Text: f.Node + ": " + f.Text, Hint: f.Hint})
+		done.Cordoned = append(done.Cordoned, api.Obstacle{Code: string(f.Code), Nodes: []string{f.Node}, Text: f.Node + ": " + f.Text, Hint: f.Hint})
 	}
 	if len(done.Uncordoned) > 0 {
 		ro.events.announce(run.Cluster, run.ID, lifecycle.Pending, "uncordoned "+strings.Join(done.Uncordoned, ", "), nil)
@@ -156,7 +156,7 @@ func (ro *rolloutRunner) upgradeFor(ctx context.Context, g source.Generation, ru
 	if err != nil {
 		return nil, err
 	}
-	return ro.newUpgrade(ctx, l, web.UpgradeRequest{Cluster: run.Cluster, Config: run.Software == rollout.SoftwareConfig}, g)
+	return ro.newUpgrade(ctx, l, api.UpgradeRequest{Cluster: run.Cluster, Config: run.Software == rollout.SoftwareConfig}, g)
 }
 
 // withdraw returns the title of the rollout. Its entry in the history stays as it is.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 var nodeScenarios = []scenario{
@@ -38,7 +38,7 @@ var nodeScenarios = []scenario{
 		cordoned := func() bool {
 			nodes, err := u.Nodes(t.Context())
 			must(t, err)
-			return slices.ContainsFunc(nodes, func(n guard.KubernetesNode) bool { return n.Name == node && n.Unschedulable && n.Ours })
+			return slices.ContainsFunc(nodes, func(n workloads.KubernetesNode) bool { return n.Name == node && n.Unschedulable && n.Ours })
 		}
 		if ours, err := u.Cordon(t.Context(), node, "run-1", "an upgrade"); err != nil || !ours || !cordoned() {
 			t.Errorf("the cordon is ours: %t, %v", ours, err)

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 // Upgrader is a Cluster as package upgrade uses it.
@@ -22,14 +22,14 @@ type Upgrader struct {
 func (u Upgrader) Version(ctx context.Context) (string, error) { return u.Cluster.ServerVersion(ctx) }
 
 // Nodes implements rollout.Kubernetes.
-func (u Upgrader) Nodes(ctx context.Context) ([]guard.KubernetesNode, error) {
+func (u Upgrader) Nodes(ctx context.Context) ([]workloads.KubernetesNode, error) {
 	nodes, err := u.Cluster.Nodes(ctx)
 	if err != nil {
 		return nil, err
 	}
-	found := make([]guard.KubernetesNode, 0, len(nodes))
+	found := make([]workloads.KubernetesNode, 0, len(nodes))
 	for _, n := range nodes {
-		found = append(found, guard.KubernetesNode{
+		found = append(found, workloads.KubernetesNode{
 			Name: n.Name, Addresses: n.Addresses, Kubelet: n.Kubelet, Ready: n.Ready, Unschedulable: n.Unschedulable, Ours: n.Ours,
 			Labels: n.Labels, Taints: n.Taints,
 		})
@@ -92,7 +92,7 @@ func (u Upgrader) drainOptions(timeout time.Duration, progress func(string)) Dra
 func (u Upgrader) Attached(ctx context.Context, node string) ([]string, error) {
 	volumes, err := u.Cluster.Attached(ctx, node)
 	if errors.Is(err, ErrForbidden) {
-		err = fmt.Errorf("%w: %w", guard.ErrVolumesHidden, err)
+		err = fmt.Errorf("%w: %w", workloads.ErrVolumesHidden, err)
 	}
 	return volumes, err
 }
@@ -104,7 +104,7 @@ func (u Upgrader) Lock(ctx context.Context, _, holder string) (func(context.Cont
 	lock, err := u.Cluster.Lock(ctx, o)
 	var locked *LockedError
 	if errors.As(err, &locked) {
-		return nil, fmt.Errorf("%w: %w", guard.ErrLocked, err)
+		return nil, fmt.Errorf("%w: %w", workloads.ErrLocked, err)
 	}
 	if err != nil {
 		return nil, err

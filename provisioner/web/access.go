@@ -10,10 +10,9 @@ import (
 
 	"github.com/talos-provision/provision/internal/system/sudo"
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/transport"
 )
-
-// sudoHeader has the user behind sudo. It only counts on the socket, where the kernel says who sends it.
-const sudoHeader = "Provision-Sudo-User"
 
 // identify finds out who sends a request. The error says how to sign in. A token or a session was
 // given on purpose, so it counts before a client certificate, which browsers always send. If the
@@ -24,11 +23,11 @@ func (s *Server) identify(r *http.Request) (caller, error) {
 		name := s.userName(from.uid)
 		// The mode of the socket already keeps other users out, but it can be changed.
 		if !s.admits(from.uid) {
-			return caller{name: name}, &Error{
-				Code: CodeForbidden, Message: "only the daemon's user may use its socket", Hint: "run the command as that user, or use --server with a token",
+			return caller{name: name}, &api.Error{
+				Code: api.CodeForbidden, Message: "only the daemon's user may use its socket", Hint: "run the command as that user, or use --server with a token",
 			}
 		}
-		return caller{role: roleAdmin, name: sudo.Name(from.uid, name, r.Header.Get(sudoHeader))}, nil
+		return caller{role: roleAdmin, name: sudo.Name(from.uid, name, r.Header.Get(api.SudoHeader))}, nil
 	}
 	creds := s.credentials.Load()
 	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); scheme != "" {
@@ -49,13 +48,13 @@ func (s *Server) identify(r *http.Request) (caller, error) {
 	if s.opts.TokenFile == "" && s.opts.ReadTokenFile == "" && s.opts.ClientCAFile == "" {
 		hint = "the daemon has no token file: give it one, or use its socket on its host"
 	}
-	return caller{}, &Error{Code: CodeUnauthorized, Message: "the request has neither a token nor a client certificate", Hint: hint}
+	return caller{}, &api.Error{Code: api.CodeUnauthorized, Message: "the request has neither a token nor a client certificate", Hint: hint}
 }
 
 // errGuessing refuses all tokens of a source that sent too many wrong ones. If a right token were
 // accepted, the source could go on guessing.
-var errGuessing = &Error{
-	Code: CodeTooMany, Message: "too many invalid tokens from this address", Hint: "fix the token, and retry in a minute; the daemon's socket on its host always works",
+var errGuessing = &api.Error{
+	Code: api.CodeTooMany, Message: "too many invalid tokens from this address", Hint: "fix the token, and retry in a minute; the daemon's socket on its host always works",
 }
 
 func (s *Server) byToken(creds *credentials, scheme, token, remote string) (caller, error) {
@@ -69,7 +68,7 @@ func (s *Server) byToken(creds *credentials, scheme, token, remote string) (call
 	}
 	s.logGuess(remote)
 	s.logins.take(source)
-	return caller{}, &Error{Code: CodeUnauthorized, Message: "invalid token", Hint: "use the daemon's token; it reads its token files at startup and on reload"}
+	return caller{}, &api.Error{Code: api.CodeUnauthorized, Message: "invalid token", Hint: "use the daemon's token; it reads its token files at startup and on reload"}
 }
 
 // logGuess counts a wrong token, and logs the number once a minute.
@@ -102,13 +101,13 @@ func (s *Server) byCertificate(creds *credentials, chain []*x509.Certificate) (c
 	}
 	_, err := cert.Verify(x509.VerifyOptions{Roots: creds.authorities.pool, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 	if err != nil {
-		return caller{}, &Error{Code: CodeUnauthorized, Message: "the client certificate is no longer accepted", Hint: "specify a valid one from a CA that the daemon trusts", cause: err}
+		return caller{}, &api.Error{Code: api.CodeUnauthorized, Message: "the client certificate is no longer accepted", Hint: "specify a valid one from a CA that the daemon trusts", Cause: err}
 	}
 	name := cert.Subject.CommonName
 	known := caller{role: s.opts.roleOf(cert), name: "certificate " + name, lifetime: creds.authorities.lifetime}
 	if known.role == roleNone {
-		return known, &Error{
-			Code: CodeForbidden, Message: fmt.Sprintf("the certificate of %q is valid, but has no role", wording.Clip(name, maxQuoted)),
+		return known, &api.Error{
+			Code: api.CodeForbidden, Message: fmt.Sprintf("the certificate of %q is valid, but has no role", wording.Clip(name, maxQuoted)),
 			Hint: "add its name to admin.admins or admin.readers of the daemon",
 		}
 	}
@@ -147,8 +146,8 @@ func (s *Server) checkHost(r *http.Request) error {
 		host = h
 	}
 	host = strings.ToLower(strings.Trim(host, "[]"))
-	if isLoopbackHost(host) || slices.ContainsFunc(s.opts.Hosts, func(name string) bool { return strings.EqualFold(host, name) }) {
+	if transport.IsLoopbackHost(host) || slices.ContainsFunc(s.opts.Hosts, func(name string) bool { return strings.EqualFold(host, name) }) {
 		return nil
 	}
-	return &Error{Code: CodeForbidden, Message: fmt.Sprintf("%q is not a name of this server", r.Host), Hint: "use 127.0.0.1 or localhost"}
+	return &api.Error{Code: api.CodeForbidden, Message: fmt.Sprintf("%q is not a name of this server", r.Host), Hint: "use 127.0.0.1 or localhost"}
 }

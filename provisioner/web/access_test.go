@@ -16,6 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -36,27 +38,27 @@ func TestWhoMayDoWhat(t *testing.T) {
 	}
 	for _, test := range []struct {
 		name, server string
-		endpoint     web.Endpoint
+		endpoint     client.Endpoint
 		get, post    error // nil if the request is allowed
 	}{
-		{"no token", "tokens", web.Endpoint{}, web.ErrUnauthorized, web.ErrUnauthorized},
-		{"wrong token", "tokens", web.Endpoint{TokenFile: wrong}, web.ErrUnauthorized, web.ErrUnauthorized},
-		{"reading token", "tokens", web.Endpoint{TokenFile: reader}, nil, web.ErrForbidden},
-		{"token", "tokens", web.Endpoint{TokenFile: admin}, nil, nil},
-		{"no token over TLS", "tls", web.Endpoint{CAFile: ca.file}, web.ErrUnauthorized, web.ErrUnauthorized},
-		{"reading token over TLS", "tls", web.Endpoint{CAFile: ca.file, TokenFile: reader}, nil, web.ErrForbidden},
-		{"token over TLS", "tls", web.Endpoint{CAFile: ca.file, TokenFile: admin}, nil, nil},
-		{"certificate where none is asked for", "tls", web.Endpoint{CAFile: ca.file, CertFile: ourCert, KeyFile: ourKey}, web.ErrUnauthorized, web.ErrUnauthorized},
-		{"daemon that we do not trust", "tls", web.Endpoint{CAFile: stranger.file, TokenFile: admin}, web.ErrUnreachable, web.ErrUnreachable},
-		{"certificate", "mtls", web.Endpoint{CAFile: ca.file, CertFile: ourCert, KeyFile: ourKey}, nil, nil},
-		{"certificate of another authority", "mtls", web.Endpoint{CAFile: ca.file, CertFile: otherCert, KeyFile: otherKey}, web.ErrUnauthorized, web.ErrUnauthorized},
-		{"server's certificate as a client's", "mtls", web.Endpoint{CAFile: ca.file, CertFile: cert, KeyFile: key}, web.ErrUnreachable, web.ErrUnreachable},
-		{"neither certificate nor token", "mtls", web.Endpoint{CAFile: ca.file}, web.ErrUnauthorized, web.ErrUnauthorized},
-		{"token in place of a certificate", "mtls", web.Endpoint{CAFile: ca.file, TokenFile: admin}, nil, nil},
-		{"loopback without any token", "nothing", web.Endpoint{}, web.ErrUnauthorized, web.ErrUnauthorized},
-		{"loopback, open by choice", "insecure", web.Endpoint{}, nil, nil},
-		{"wrong token where none is needed", "insecure", web.Endpoint{TokenFile: wrong}, web.ErrUnauthorized, web.ErrUnauthorized},
-		{"reading token where none is needed", "insecure", web.Endpoint{TokenFile: reader}, nil, web.ErrForbidden},
+		{"no token", "tokens", client.Endpoint{}, api.ErrUnauthorized, api.ErrUnauthorized},
+		{"wrong token", "tokens", client.Endpoint{TokenFile: wrong}, api.ErrUnauthorized, api.ErrUnauthorized},
+		{"reading token", "tokens", client.Endpoint{TokenFile: reader}, nil, api.ErrForbidden},
+		{"token", "tokens", client.Endpoint{TokenFile: admin}, nil, nil},
+		{"no token over TLS", "tls", client.Endpoint{CAFile: ca.file}, api.ErrUnauthorized, api.ErrUnauthorized},
+		{"reading token over TLS", "tls", client.Endpoint{CAFile: ca.file, TokenFile: reader}, nil, api.ErrForbidden},
+		{"token over TLS", "tls", client.Endpoint{CAFile: ca.file, TokenFile: admin}, nil, nil},
+		{"certificate where none is asked for", "tls", client.Endpoint{CAFile: ca.file, CertFile: ourCert, KeyFile: ourKey}, api.ErrUnauthorized, api.ErrUnauthorized},
+		{"daemon that we do not trust", "tls", client.Endpoint{CAFile: stranger.file, TokenFile: admin}, api.ErrUnreachable, api.ErrUnreachable},
+		{"certificate", "mtls", client.Endpoint{CAFile: ca.file, CertFile: ourCert, KeyFile: ourKey}, nil, nil},
+		{"certificate of another authority", "mtls", client.Endpoint{CAFile: ca.file, CertFile: otherCert, KeyFile: otherKey}, api.ErrUnauthorized, api.ErrUnauthorized},
+		{"server's certificate as a client's", "mtls", client.Endpoint{CAFile: ca.file, CertFile: cert, KeyFile: key}, api.ErrUnreachable, api.ErrUnreachable},
+		{"neither certificate nor token", "mtls", client.Endpoint{CAFile: ca.file}, api.ErrUnauthorized, api.ErrUnauthorized},
+		{"token in place of a certificate", "mtls", client.Endpoint{CAFile: ca.file, TokenFile: admin}, nil, nil},
+		{"loopback without any token", "nothing", client.Endpoint{}, api.ErrUnauthorized, api.ErrUnauthorized},
+		{"loopback, open by choice", "insecure", client.Endpoint{}, nil, nil},
+		{"wrong token where none is needed", "insecure", client.Endpoint{TokenFile: wrong}, api.ErrUnauthorized, api.ErrUnauthorized},
+		{"reading token where none is needed", "insecure", client.Endpoint{TokenFile: reader}, nil, api.ErrForbidden},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
@@ -67,7 +69,7 @@ func TestWhoMayDoWhat(t *testing.T) {
 				scheme = "https"
 			}
 			test.endpoint.URL = r.url(scheme)
-			c := client(t, test.endpoint)
+			c := clientOf(t, test.endpoint)
 			_, err := c.Runs(t.Context())
 			if !errors.Is(err, test.get) {
 				t.Errorf("to look is answered %v; want %v", err, test.get)
@@ -81,7 +83,7 @@ func TestWhoMayDoWhat(t *testing.T) {
 			if asked, _ := daemon.last(); (asked == "stop prod") != (test.post == nil) {
 				t.Errorf("the daemon was asked %v", asked)
 			}
-			if _, err := c.Alive(t.Context()); !errors.Is(test.get, web.ErrUnreachable) && err != nil {
+			if _, err := c.Alive(t.Context()); !errors.Is(test.get, api.ErrUnreachable) && err != nil {
 				t.Errorf("whether it is alive is answered %v; everybody may know", err)
 			}
 		})
@@ -263,9 +265,9 @@ func TestABackupIsForWhoMayDoEverything(t *testing.T) {
 	t.Parallel()
 	admin, reader := file(t, adminToken), file(t, readToken)
 	r := serve(t, newFake(), web.Options{Listen: "127.0.0.1:0", TokenFile: admin, ReadTokenFile: reader})
-	for token, want := range map[string]error{admin: nil, reader: web.ErrForbidden} {
+	for token, want := range map[string]error{admin: nil, reader: api.ErrForbidden} {
 		var copied strings.Builder
-		err := client(t, web.Endpoint{URL: r.url("http"), TokenFile: token}).Backup(t.Context(), &copied)
+		err := clientOf(t, client.Endpoint{URL: r.url("http"), TokenFile: token}).Backup(t.Context(), &copied)
 		if !errors.Is(err, want) || (copied.String() == "the state") != (want == nil) {
 			t.Errorf("a backup is answered %v with %q; want %v", err, copied.String(), want)
 		}
@@ -275,7 +277,7 @@ func TestABackupIsForWhoMayDoEverything(t *testing.T) {
 func TestATokenHolderCannotClaimToBeAUser(t *testing.T) {
 	t.Parallel()
 	r := serve(t, newFake(), web.Options{Listen: "127.0.0.1:0", TokenFile: file(t, adminToken)})
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, r.url("http")+web.Prefix+"/nodes/prod/a/hold", strings.NewReader(`{"reason":"a fan"}`))
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, r.url("http")+api.Prefix+"/nodes/prod/a/hold", strings.NewReader(`{"reason":"a fan"}`))
 	if err != nil {
 		t.Fatal(err)
 	}

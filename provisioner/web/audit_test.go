@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -16,7 +18,7 @@ func TestAReloadTakesNewTokensAndKeepsTheOldOnesAfterAnError(t *testing.T) {
 	tokens := file(t, adminToken)
 	daemon := newFake()
 	r := serve(t, daemon, web.Options{Listen: "127.0.0.1:0", TokenFile: tokens})
-	old := client(t, web.Endpoint{URL: r.url("http"), TokenFile: tokens})
+	old := clientOf(t, client.Endpoint{URL: r.url("http"), TokenFile: tokens})
 	write := func(text string) {
 		t.Helper()
 		if err := os.WriteFile(tokens, []byte(text), 0o600); err != nil {
@@ -24,7 +26,7 @@ func TestAReloadTakesNewTokensAndKeepsTheOldOnesAfterAnError(t *testing.T) {
 		}
 	}
 	write("short")
-	if err := old.Reload(t.Context()); !errors.Is(err, &web.Error{Code: web.CodeInternal}) || strings.Contains(err.Error(), "short;") {
+	if err := old.Reload(t.Context()); !errors.Is(err, &api.Error{Code: api.CodeInternal}) || strings.Contains(err.Error(), "short;") {
 		t.Errorf("a reload of a token that is too short: %v; want an error", err)
 	}
 	if asked, _ := daemon.last(); asked != nil {
@@ -34,10 +36,10 @@ func TestAReloadTakesNewTokensAndKeepsTheOldOnesAfterAnError(t *testing.T) {
 	if err := old.Reload(t.Context()); err != nil {
 		t.Fatalf("the old token does not stay in force after an error: %v", err)
 	}
-	if _, err := old.Runs(t.Context()); !errors.Is(err, web.ErrUnauthorized) {
+	if _, err := old.Runs(t.Context()); !errors.Is(err, api.ErrUnauthorized) {
 		t.Errorf("the old token is answered %v after a reload; want ErrUnauthorized", err)
 	}
-	if _, err := client(t, web.Endpoint{URL: r.url("http"), TokenFile: tokens}).Runs(t.Context()); err != nil {
+	if _, err := clientOf(t, client.Endpoint{URL: r.url("http"), TokenFile: tokens}).Runs(t.Context()); err != nil {
 		t.Errorf("the new token is answered %v", err)
 	}
 }
@@ -78,7 +80,7 @@ func TestWrongTokensHaveTheLimitOfTheLoginForm(t *testing.T) {
 	if got := ask("GET", "/api/v1/runs", adminToken); got != http.StatusTooManyRequests {
 		t.Errorf("a right guess among too many wrong ones gets %d", got)
 	}
-	if _, err := client(t, web.Endpoint{Socket: r.opts.Socket}).Runs(t.Context()); err != nil {
+	if _, err := clientOf(t, client.Endpoint{Socket: r.opts.Socket}).Runs(t.Context()); err != nil {
 		t.Errorf("the socket: %v", err)
 	}
 	if err := r.end(); err != nil {
@@ -96,14 +98,14 @@ func TestAnAuditLineForEveryPostAndNoTokenAnywhere(t *testing.T) {
 	daemon := newFake()
 	log := newLog()
 	r := serve(t, daemon, web.Options{Listen: "127.0.0.1:0", TokenFile: admin, ReadTokenFile: reader, Log: log.logger()})
-	c := client(t, web.Endpoint{URL: r.url("http"), TokenFile: admin})
-	if _, err := c.Start(t.Context(), web.RunRequest{Cluster: "prod", Reinstall: "node-04", Digest: "d1"}); err != nil {
+	c := clientOf(t, client.Endpoint{URL: r.url("http"), TokenFile: admin})
+	if _, err := c.Start(t.Context(), api.RunRequest{Cluster: "prod", Reinstall: "node-04", Digest: "d1"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := client(t, web.Endpoint{URL: r.url("http"), TokenFile: reader}).Stop(t.Context(), "prod"); !errors.Is(err, web.ErrForbidden) {
+	if err := clientOf(t, client.Endpoint{URL: r.url("http"), TokenFile: reader}).Stop(t.Context(), "prod"); !errors.Is(err, api.ErrForbidden) {
 		t.Fatal(err)
 	}
-	if err := client(t, web.Endpoint{URL: r.url("http"), TokenFile: file(t, "a-guess-that-is-wrong")}).Reload(t.Context()); !errors.Is(err, web.ErrUnauthorized) {
+	if err := clientOf(t, client.Endpoint{URL: r.url("http"), TokenFile: file(t, "a-guess-that-is-wrong")}).Reload(t.Context()); !errors.Is(err, api.ErrUnauthorized) {
 		t.Fatal(err)
 	}
 	if _, err := c.Runs(t.Context()); err != nil {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -19,7 +20,7 @@ func aDashboard() http.Handler {
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		_ = json.NewEncoder(w).Encode(shown{
-			Method: r.Method, Path: r.URL.Path, Query: r.URL.RawQuery, Form: string(body), Caller: web.Caller(r.Context()),
+			Method: r.Method, Path: r.URL.Path, Query: r.URL.RawQuery, Form: string(body), Caller: api.Caller(r.Context()),
 			LoginError: web.LoginError(r.Context()), MayAct: web.MayAct(r.Context()), SignedIn: web.SignedIn(r.Context()),
 		})
 	})

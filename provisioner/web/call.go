@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // maxBody is the largest request body in bytes. The names of ten thousand nodes fit.
@@ -26,7 +28,7 @@ type call struct {
 	// details are additional attributes of the audit line.
 	details []slog.Attr
 	// refusedLogin is nil unless a login was refused. It is for the audit line only.
-	refusedLogin *Error
+	refusedLogin *api.Error
 }
 
 func (c *call) note(key, value string) { c.details = append(c.details, slog.String(key, value)) }
@@ -56,7 +58,7 @@ func (s *Server) respond(w http.ResponseWriter, r *http.Request, handle func(*re
 		err = c.refusedLogin
 	}
 	if err == nil && answer.status >= http.StatusBadRequest { // the dashboard has answered with an error
-		err = &Error{Code: Code(strings.ToLower(http.StatusText(answer.status)))}
+		err = &api.Error{Code: api.Code(strings.ToLower(http.StatusText(answer.status)))}
 	}
 	s.audit(c, answer.status, err, time.Since(started))
 }
@@ -71,7 +73,7 @@ func (s *Server) catchPanic(c *call, handle func() error) (err error) {
 			panic(v)
 		default:
 			s.opts.Log.Error("a request to the admin API or the dashboard panicked", "path", c.URL.Path, "panic", v, "stack", string(debug.Stack()))
-			err = &Error{Code: CodeInternal, Message: "the request failed inside the daemon", Hint: "this is a bug: please report it with the daemon log"}
+			err = &api.Error{Code: api.CodeInternal, Message: "the request failed inside the daemon", Hint: "this is a bug: please report it with the daemon log"}
 		}
 	}()
 	return handle()
@@ -140,17 +142,17 @@ func (s *Server) admit(rt route, c *call) error {
 		return err
 	}
 	if c.caller.role < rt.role {
-		return &Error{Code: CodeForbidden, Message: "this token is read-only", Hint: "use the token in the daemon's token file"}
+		return &api.Error{Code: api.CodeForbidden, Message: "this token is read-only", Hint: "use the token in the daemon's token file"}
 	}
 	if rt.method != http.MethodPost {
 		return nil
 	}
 	// The pages of other sites can neither send JSON nor hide their origin.
 	if err := http.NewCrossOriginProtection().Check(c.Request); err != nil {
-		return &Error{Code: CodeForbidden, Message: err.Error(), Hint: "use the command line", cause: err}
+		return &api.Error{Code: api.CodeForbidden, Message: err.Error(), Hint: "use the command line", Cause: err}
 	}
-	if kind, _, err := mime.ParseMediaType(c.Header.Get("Content-Type")); err != nil || kind != jsonType {
-		return &Error{Code: CodeContentType, Message: "the body must be JSON", Hint: "send Content-Type: application/json"}
+	if kind, _, err := mime.ParseMediaType(c.Header.Get("Content-Type")); err != nil || kind != api.JSONType {
+		return &api.Error{Code: api.CodeContentType, Message: "the body must be JSON", Hint: "send Content-Type: application/json"}
 	}
 	return nil
 }
@@ -170,9 +172,9 @@ func (s *Server) readBody(w http.ResponseWriter, c *call, control *http.Response
 	var tooLarge *http.MaxBytesError
 	switch {
 	case errors.As(err, &tooLarge):
-		return &Error{Code: CodeTooLarge, Message: fmt.Sprintf("the body has more than %d bytes", maxBody), Hint: "name the nodes as a hostlist, such as node-[01-99]"}
+		return &api.Error{Code: api.CodeTooLarge, Message: fmt.Sprintf("the body has more than %d bytes", maxBody), Hint: "name the nodes as a hostlist, such as node-[01-99]"}
 	case err != nil:
-		return Invalid(fmt.Errorf("read the body: %w", err), "send all of it")
+		return api.Invalid(fmt.Errorf("read the body: %w", err), "send all of it")
 	}
 	c.body = body
 	return nil
@@ -191,11 +193,11 @@ func (s *Server) fail(w *response, c *call, err error) {
 	}
 	e := asError(err)
 	switch e.Code {
-	case CodeUnauthorized:
+	case api.CodeUnauthorized:
 		w.Header().Set("WWW-Authenticate", `Bearer realm="provision"`)
-	case CodeTooMany, CodeUnavailable:
+	case api.CodeTooMany, api.CodeUnavailable:
 		w.Header().Set("Retry-After", "5")
-	case CodeInternal:
+	case api.CodeInternal:
 		s.opts.Log.Error("an admin API call failed", "path", c.URL.Path, "error", err)
 	default: // a mistake of the client
 	}
@@ -227,7 +229,7 @@ func writeJSON(w http.ResponseWriter, status int, value any) error {
 	if status == 0 {
 		status = http.StatusOK
 	}
-	w.Header().Set("Content-Type", jsonType)
+	w.Header().Set("Content-Type", api.JSONType)
 	w.Header().Set("Content-Length", strconv.Itoa(len(raw)+1))
 	w.WriteHeader(status)
 	_, _ = w.Write(append(raw, '\n')) // the client may have disconnected
@@ -287,3 +289,31 @@ func (r *response) Flush() { _ = r.FlushError() }
 
 // Unwrap is for http.ResponseController.
 func (r *response) Unwrap() http.ResponseWriter { return r.ResponseWriter }
+
+// asError returns the error that is sent to the client. If err wraps an *Error, the text around it
+// stays.
+func asError(err error) *api.Error {
+	var e *api.Error
+	switch {
+	case errors.As(err, &e):
+		sent := *e
+		if text := err.Error(); text != e.Error() {
+			sent.Message, sent.Hint = text, ""
+		}
+		return &sent
+	case errors.Is(err, context.DeadlineExceeded):
+		return &api.Error{Code: api.CodeTimeout, Message: err.Error(), Hint: "retry; if it still times out, check /readyz and the daemon log", Cause: err}
+	case errors.Is(err, context.Canceled):
+		return &api.Error{Code: api.CodeUnavailable, Message: "the daemon is stopping, or the client has disconnected", Hint: "retry when the daemon has started", Cause: err}
+	}
+	return &api.Error{Code: api.CodeInternal, Message: err.Error(), Hint: "check the daemon log", Cause: err}
+}
+
+// tellRevision tells the program's version only to a known caller, because it would show a stranger which flaws to try.
+func (s *Server) tellRevision(header http.Header, to caller) {
+	header.Set(api.RevisionHeader, strconv.Itoa(api.Revision))
+
+	if to.role > roleNone && s.opts.Version != "" {
+		header.Set(api.VersionHeader, s.opts.Version)
+	}
+}

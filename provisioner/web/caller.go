@@ -1,6 +1,10 @@
 package web
 
-import "context"
+import (
+	"context"
+
+	"github.com/talos-provision/provision/provisioner/api"
+)
 
 // role is what a caller may do.
 type role int
@@ -34,18 +38,7 @@ func callerOf(ctx context.Context) caller {
 }
 
 func withCaller(ctx context.Context, c caller) context.Context {
-	return context.WithValue(ctx, callerKey{}, c)
-}
-
-// Caller returns for whom a method of Controller or the dashboard is called, such as "root", "token"
-// or the name of a certificate. It is empty outside of a call, and for an unknown caller. It is no
-// secret.
-func Caller(ctx context.Context) string { return callerOf(ctx).name }
-
-// OnBehalfOf returns a context for a call of a Controller from within its own process. Caller returns
-// name for it.
-func OnBehalfOf(ctx context.Context, name string) context.Context {
-	return withCaller(ctx, caller{name: name})
+	return context.WithValue(api.OnBehalfOf(ctx, c.name), callerKey{}, c)
 }
 
 // MayAct returns whether the caller may change anything, such as start and stop runs, hold and

@@ -11,69 +11,76 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // inPlans lets go-cmp pass over what a plan keeps for the controller.
-var inPlans = cmpopts.IgnoreUnexported(install.PlanNode{}, install.Plan{})
+var inPlans = cmpopts.IgnoreUnexported(api.PlanNode{}, api.Plan{})
 
 // everyCall is each call of the API, what it must return, and what the daemon must have been asked.
 func everyCall() []struct {
 	name  string
-	call  func(context.Context, *web.Client) (any, error)
+	call  func(context.Context, *client.Client) (any, error)
 	want  any
 	asked any
 } {
-	request := web.RunRequest{
+	request := api.RunRequest{
 		Cluster: "prod", Nodes: "node-[01-09]", Selector: "rack=a1", Exclude: "node-03", Reinstall: "node-04", Until: "ready", MaxFailures: "10%", Digest: "sha256:4711",
 	}
-	removal := web.RemovalRequest{Cluster: "prod", Node: "node-03", Dead: true, DrainTimeout: "5m"}
+	removal := api.RemovalRequest{Cluster: "prod", Node: "node-03", Dead: true, DrainTimeout: "5m"}
 	type row = struct {
 		name  string
-		call  func(context.Context, *web.Client) (any, error)
+		call  func(context.Context, *client.Client) (any, error)
 		want  any
 		asked any
 	}
 	return []row{
-		{"plan", func(ctx context.Context, c *web.Client) (any, error) { return c.Plan(ctx, request) }, aPlan(), request},
-		{"start", func(ctx context.Context, c *web.Client) (any, error) { return c.Start(ctx, request) }, someRuns()[0], request},
-		{"runs", func(ctx context.Context, c *web.Client) (any, error) { return c.Runs(ctx) }, someRuns(), "runs"},
-		{"run", func(ctx context.Context, c *web.Client) (any, error) { return c.Run(ctx, "run-1") }, someRuns()[1], "runs"},
-		{"wait", func(ctx context.Context, c *web.Client) (any, error) { return c.Wait(ctx, "run-1") }, someRuns()[1], "runs"},
-		{"stop", func(ctx context.Context, c *web.Client) (any, error) { return nil, c.Stop(ctx, "a/b c") }, nil, "stop a/b c"},
-		{"nodes", func(ctx context.Context, c *web.Client) (any, error) { return c.Nodes(ctx, "prod&x") }, []store.Node{aNode("node-01", "Ready")}, "nodes prod&x"},
-		{"fleet", func(ctx context.Context, c *web.Client) (any, error) { return c.Fleet(ctx, "prod&x") }, someFleet(), "fleet prod&x"},
-		{"detail", func(ctx context.Context, c *web.Client) (any, error) { return c.Detail(ctx, "prod", "node/1") }, aDetail(), "detail prod node/1"},
-		{"planning", func(ctx context.Context, c *web.Client) (any, error) { return c.Planning(ctx) }, somePlans(), "planning"},
-		{"collisions", func(ctx context.Context, c *web.Client) (any, error) { return c.Collisions(ctx) }, someCollisions(), "collisions"},
-		{"upgrades", func(ctx context.Context, c *web.Client) (any, error) { return c.Upgrades(ctx) }, someUpgrades(), "upgrades"},
-		{"plan an upgrade", func(ctx context.Context, c *web.Client) (any, error) { return c.PlanUpgrade(ctx, anUpgradeRequest()) },
-			web.UpgradePlanAnswer{Digest: "sha256:4711", Plan: map[string]any{"cluster": "prod"}}, anUpgradeRequest()},
-		{"start an upgrade", func(ctx context.Context, c *web.Client) (any, error) { return c.StartUpgrade(ctx, anUpgradeRequest()) }, someUpgrades()[0], anUpgradeRequest()},
-		{"stop an upgrade", func(ctx context.Context, c *web.Client) (any, error) { return nil, c.StopUpgrade(ctx, "a/b") }, nil, "stop upgrade a/b"},
-		{"abandon an upgrade", func(ctx context.Context, c *web.Client) (any, error) { return c.AbandonUpgrade(ctx, "prod") }, someUpgrades()[0], "abandon prod"},
-		{"wait for an upgrade", func(ctx context.Context, c *web.Client) (any, error) { return c.WaitUpgrade(ctx, "prod", "upgrade-1") }, someUpgrades()[0], "upgrades"},
-		{"plan a removal", func(ctx context.Context, c *web.Client) (any, error) { return c.PlanRemoval(ctx, removal) },
-			web.RemovalPlanAnswer{Plan: map[string]any{"cluster": "prod"}}, removal},
-		{"start a removal", func(ctx context.Context, c *web.Client) (any, error) { return c.StartRemoval(ctx, removal) }, aRemoval(), removal},
-		{"wait for a removal", func(ctx context.Context, c *web.Client) (any, error) { return c.WaitRemoval(ctx, "removal-1") }, aRemoval(), "removals"},
-		{"unknown", func(ctx context.Context, c *web.Client) (any, error) { return c.Unknown(ctx) }, someUnknown(), "unknown"},
-		{"hardware", func(ctx context.Context, c *web.Client) (any, error) { return c.Hardware(ctx, "prod", "node/1") }, bmc.Parts{Model: "X13", MemoryGiB: 64}, "hardware prod node/1"},
-		{"kernel log", func(ctx context.Context, c *web.Client) (any, error) { return c.KernelLog(ctx, "prod", "node/1") }, []string{"it burns"}, "kernel log prod node/1"},
-		{"history", func(ctx context.Context, c *web.Client) (any, error) { return c.History(ctx, "prod&x") }, somePast(), "history prod&x"},
-		{"holds", func(ctx context.Context, c *web.Client) (any, error) { return c.Holds(ctx) }, []store.Hold{aHold()}, "holds"},
-		{"release", func(ctx context.Context, c *web.Client) (any, error) { return nil, c.Release(ctx, "prod", "node/1") }, nil, "release prod node/1"},
-		{"inventory", func(ctx context.Context, c *web.Client) (any, error) { return c.Inventory(ctx) }, anInventory(), "inventory"},
-		{"reload", func(ctx context.Context, c *web.Client) (any, error) { return nil, c.Reload(ctx) }, nil, "reload"},
-		{"backup", func(ctx context.Context, c *web.Client) (any, error) {
+		{"plan", func(ctx context.Context, c *client.Client) (any, error) { return c.Plan(ctx, request) }, aPlan(), request},
+		{"start", func(ctx context.Context, c *client.Client) (any, error) { return c.Start(ctx, request) }, someRuns()[0], request},
+		{"runs", func(ctx context.Context, c *client.Client) (any, error) { return c.Runs(ctx) }, someRuns(), "runs"},
+		{"run", func(ctx context.Context, c *client.Client) (any, error) { return c.Run(ctx, "run-1") }, someRuns()[1], "runs"},
+		{"wait", func(ctx context.Context, c *client.Client) (any, error) { return c.Wait(ctx, "run-1") }, someRuns()[1], "runs"},
+		{"stop", func(ctx context.Context, c *client.Client) (any, error) { return nil, c.Stop(ctx, "a/b c") }, nil, "stop a/b c"},
+		{"nodes", func(ctx context.Context, c *client.Client) (any, error) { return c.Nodes(ctx, "prod&x") }, []store.Node{aNode("node-01", "Ready")}, "nodes prod&x"},
+		{"fleet", func(ctx context.Context, c *client.Client) (any, error) { return c.Fleet(ctx, "prod&x") }, someFleet(), "fleet prod&x"},
+		{"detail", func(ctx context.Context, c *client.Client) (any, error) { return c.Detail(ctx, "prod", "node/1") }, aDetail(), "detail prod node/1"},
+		{"planning", func(ctx context.Context, c *client.Client) (any, error) { return c.Planning(ctx) }, somePlans(), "planning"},
+		{"collisions", func(ctx context.Context, c *client.Client) (any, error) { return c.Collisions(ctx) }, someCollisions(), "collisions"},
+		{"upgrades", func(ctx context.Context, c *client.Client) (any, error) { return c.Upgrades(ctx) }, someUpgrades(), "upgrades"},
+		{"plan an upgrade", func(ctx context.Context, c *client.Client) (any, error) {
+			return c.PlanUpgrade(ctx, anUpgradeRequest())
+		},
+			api.UpgradePlanAnswer{Digest: "sha256:4711", Plan: map[string]any{"cluster": "prod"}}, anUpgradeRequest()},
+		{"start an upgrade", func(ctx context.Context, c *client.Client) (any, error) {
+			return c.StartUpgrade(ctx, anUpgradeRequest())
+		}, someUpgrades()[0], anUpgradeRequest()},
+		{"stop an upgrade", func(ctx context.Context, c *client.Client) (any, error) { return nil, c.StopUpgrade(ctx, "a/b") }, nil, "stop upgrade a/b"},
+		{"abandon an upgrade", func(ctx context.Context, c *client.Client) (any, error) { return c.AbandonUpgrade(ctx, "prod") }, someUpgrades()[0], "abandon prod"},
+		{"wait for an upgrade", func(ctx context.Context, c *client.Client) (any, error) {
+			return c.WaitUpgrade(ctx, "prod", "upgrade-1")
+		}, someUpgrades()[0], "upgrades"},
+		{"plan a removal", func(ctx context.Context, c *client.Client) (any, error) { return c.PlanRemoval(ctx, removal) },
+			api.RemovalPlanAnswer{Plan: map[string]any{"cluster": "prod"}}, removal},
+		{"start a removal", func(ctx context.Context, c *client.Client) (any, error) { return c.StartRemoval(ctx, removal) }, aRemoval(), removal},
+		{"wait for a removal", func(ctx context.Context, c *client.Client) (any, error) { return c.WaitRemoval(ctx, "removal-1") }, aRemoval(), "removals"},
+		{"unknown", func(ctx context.Context, c *client.Client) (any, error) { return c.Unknown(ctx) }, someUnknown(), "unknown"},
+		{"hardware", func(ctx context.Context, c *client.Client) (any, error) { return c.Hardware(ctx, "prod", "node/1") }, bmc.Parts{Model: "X13", MemoryGiB: 64}, "hardware prod node/1"},
+		{"kernel log", func(ctx context.Context, c *client.Client) (any, error) { return c.KernelLog(ctx, "prod", "node/1") }, []string{"it burns"}, "kernel log prod node/1"},
+		{"history", func(ctx context.Context, c *client.Client) (any, error) { return c.History(ctx, "prod&x") }, somePast(), "history prod&x"},
+		{"holds", func(ctx context.Context, c *client.Client) (any, error) { return c.Holds(ctx) }, []store.Hold{aHold()}, "holds"},
+		{"release", func(ctx context.Context, c *client.Client) (any, error) { return nil, c.Release(ctx, "prod", "node/1") }, nil, "release prod node/1"},
+		{"inventory", func(ctx context.Context, c *client.Client) (any, error) { return c.Inventory(ctx) }, anInventory(), "inventory"},
+		{"reload", func(ctx context.Context, c *client.Client) (any, error) { return nil, c.Reload(ctx) }, nil, "reload"},
+		{"backup", func(ctx context.Context, c *client.Client) (any, error) {
 			var copied bytes.Buffer
 			err := c.Backup(ctx, &copied)
 			return copied.String(), err
 		}, "the state", "backup"},
-		{"alive", func(ctx context.Context, c *web.Client) (any, error) { return c.Alive(ctx) }, web.Health{OK: true, Checks: newFake().checks}, nil},
-		{"ready", func(ctx context.Context, c *web.Client) (any, error) { return c.Ready(ctx) }, web.Health{OK: true, Checks: newFake().checks}, nil},
+		{"alive", func(ctx context.Context, c *client.Client) (any, error) { return c.Alive(ctx) }, api.Health{OK: true, Checks: newFake().checks}, nil},
+		{"ready", func(ctx context.Context, c *client.Client) (any, error) { return c.Ready(ctx) }, api.Health{OK: true, Checks: newFake().checks}, nil},
 	}
 }
 
@@ -86,18 +93,18 @@ func TestEveryCallOverEveryTransport(t *testing.T) {
 	for _, transport := range []struct {
 		name     string
 		options  web.Options
-		endpoint func(*running) web.Endpoint
+		endpoint func(*running) client.Endpoint
 		by       string
 	}{
-		{"socket", web.Options{Socket: socket(t)}, func(r *running) web.Endpoint { return web.Endpoint{Socket: r.opts.Socket} }, ""},
-		{"loopback", web.Options{Listen: "127.0.0.1:0", TokenFile: tokens}, func(r *running) web.Endpoint {
-			return web.Endpoint{URL: r.url("http"), TokenFile: tokens}
+		{"socket", web.Options{Socket: socket(t)}, func(r *running) client.Endpoint { return client.Endpoint{Socket: r.opts.Socket} }, ""},
+		{"loopback", web.Options{Listen: "127.0.0.1:0", TokenFile: tokens}, func(r *running) client.Endpoint {
+			return client.Endpoint{URL: r.url("http"), TokenFile: tokens}
 		}, "token"},
-		{"token over TLS", web.Options{Listen: "127.0.0.1:0", TokenFile: tokens, CertFile: cert, KeyFile: key}, func(r *running) web.Endpoint {
-			return web.Endpoint{URL: r.url("https") + "/", TokenFile: tokens, CAFile: ca.file}
+		{"token over TLS", web.Options{Listen: "127.0.0.1:0", TokenFile: tokens, CertFile: cert, KeyFile: key}, func(r *running) client.Endpoint {
+			return client.Endpoint{URL: r.url("https") + "/", TokenFile: tokens, CAFile: ca.file}
 		}, "token"},
-		{"mTLS", web.Options{Listen: "127.0.0.1:0", CertFile: cert, KeyFile: key, ClientCAFile: ca.file}, func(r *running) web.Endpoint {
-			return web.Endpoint{URL: r.url("https"), CAFile: ca.file, CertFile: clientCert, KeyFile: clientKey}
+		{"mTLS", web.Options{Listen: "127.0.0.1:0", CertFile: cert, KeyFile: key, ClientCAFile: ca.file}, func(r *running) client.Endpoint {
+			return client.Endpoint{URL: r.url("https"), CAFile: ca.file, CertFile: clientCert, KeyFile: clientKey}
 		}, "certificate alice"},
 	} {
 		t.Run(transport.name, func(t *testing.T) {
@@ -106,7 +113,7 @@ func TestEveryCallOverEveryTransport(t *testing.T) {
 				transport.by = ownName(t)
 			}
 			daemon := newFake()
-			c := client(t, transport.endpoint(serve(t, daemon, transport.options)))
+			c := clientOf(t, transport.endpoint(serve(t, daemon, transport.options)))
 			if !c.Available(t.Context()) {
 				t.Error("the daemon is not available")
 			}
@@ -135,7 +142,7 @@ func TestAHoldSaysForWhomAndSinceWhen(t *testing.T) {
 	daemon := newFake()
 	r := serve(t, daemon, web.Options{Socket: socket(t)})
 	before := time.Now()
-	got, err := client(t, web.Endpoint{Socket: r.opts.Socket}).Hold(t.Context(), "prod", "node-01", "  disk is on order ")
+	got, err := clientOf(t, client.Endpoint{Socket: r.opts.Socket}).Hold(t.Context(), "prod", "node-01", "  disk is on order ")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,7 +156,7 @@ func TestAHoldSaysForWhomAndSinceWhen(t *testing.T) {
 func TestNothingIsAnEmptyList(t *testing.T) {
 	t.Parallel()
 	r := serve(t, newFake(), web.Options{Socket: socket(t)})
-	nodes, err := client(t, web.Endpoint{Socket: r.opts.Socket}).Nodes(t.Context(), "empty")
+	nodes, err := clientOf(t, client.Endpoint{Socket: r.opts.Socket}).Nodes(t.Context(), "empty")
 	if err != nil || nodes == nil || len(nodes) != 0 {
 		t.Errorf("no nodes come as %#v, %v; want an empty list", nodes, err)
 	}
@@ -157,11 +164,11 @@ func TestNothingIsAnEmptyList(t *testing.T) {
 
 func TestHealthTellsAliveFromReadyAndStrangersLittle(t *testing.T) {
 	t.Parallel()
-	standby := []web.Check{{Name: "state", OK: true, Vital: true, What: "reachable"}, {Name: "leader", OK: false, What: "host b leads"}}
-	broken := []web.Check{{Name: "state", OK: false, Vital: true, What: "the disk is full"}}
+	standby := []api.Check{{Name: "state", OK: true, Vital: true, What: "reachable"}, {Name: "leader", OK: false, What: "host b leads"}}
+	broken := []api.Check{{Name: "state", OK: false, Vital: true, What: "the disk is full"}}
 	for _, test := range []struct {
 		name         string
-		checks       []web.Check
+		checks       []api.Check
 		alive, ready bool
 	}{{"all works", newFake().checks, true, true}, {"standby", standby, true, false}, {"broken", broken, false, false}, {"no checks", nil, true, true}} {
 		t.Run(test.name, func(t *testing.T) {
@@ -170,10 +177,10 @@ func TestHealthTellsAliveFromReadyAndStrangersLittle(t *testing.T) {
 			daemon.checks = test.checks
 			r := serve(t, daemon, web.Options{Socket: socket(t), Listen: "127.0.0.1:0"})
 			for _, who := range []struct {
-				endpoint web.Endpoint
+				endpoint client.Endpoint
 				known    bool
-			}{{web.Endpoint{Socket: r.opts.Socket}, true}, {web.Endpoint{URL: r.url("http")}, false}} {
-				c := client(t, who.endpoint)
+			}{{client.Endpoint{Socket: r.opts.Socket}, true}, {client.Endpoint{URL: r.url("http")}, false}} {
+				c := clientOf(t, who.endpoint)
 				alive, err := c.Alive(t.Context())
 				ready, err2 := c.Ready(t.Context())
 				told := test.checks

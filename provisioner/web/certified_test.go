@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -43,18 +45,18 @@ func TestWhatACertificateMayDoIsInTheLists(t *testing.T) {
 		get, post       error
 	}{
 		{"no lists", nil, nil, "alice", "", nil, nil},
-		{"reader", nil, []string{"alice"}, "alice", "", nil, web.ErrForbidden},
+		{"reader", nil, []string{"alice"}, "alice", "", nil, api.ErrForbidden},
 		{"not a reader", nil, []string{"alice"}, "bob", "", nil, nil},
 		{"admin", []string{"alice"}, nil, "alice", "", nil, nil},
-		{"in neither list", []string{"alice"}, []string{"carol"}, "bob", "", web.ErrForbidden, web.ErrForbidden},
-		{"in both lists", []string{"alice"}, []string{"alice"}, "alice", "", nil, web.ErrForbidden},
-		{"reading unit", nil, []string{"OU=noc"}, "dave", "noc", nil, web.ErrForbidden},
+		{"in neither list", []string{"alice"}, []string{"carol"}, "bob", "", api.ErrForbidden, api.ErrForbidden},
+		{"in both lists", []string{"alice"}, []string{"alice"}, "alice", "", nil, api.ErrForbidden},
+		{"reading unit", nil, []string{"OU=noc"}, "dave", "noc", nil, api.ErrForbidden},
 		{"unit of admins", []string{"OU=sre"}, nil, "dave", "sre", nil, nil},
-		{"reader in a unit of admins", []string{"OU=sre"}, []string{"dave"}, "dave", "sre", nil, web.ErrForbidden},
+		{"reader in a unit of admins", []string{"OU=sre"}, []string{"dave"}, "dave", "sre", nil, api.ErrForbidden},
 		{"a unit is no name", nil, []string{"noc"}, "dave", "noc", nil, nil},
-		{"a name is no unit", []string{"OU=sre"}, nil, "sre", "", web.ErrForbidden, web.ErrForbidden},
-		{"a part of a name", []string{"alice"}, nil, "alice2", "", web.ErrForbidden, web.ErrForbidden},
-		{"a name in capitals", []string{"alice"}, nil, "Alice", "", web.ErrForbidden, web.ErrForbidden},
+		{"a name is no unit", []string{"OU=sre"}, nil, "sre", "", api.ErrForbidden, api.ErrForbidden},
+		{"a part of a name", []string{"alice"}, nil, "alice2", "", api.ErrForbidden, api.ErrForbidden},
+		{"a name in capitals", []string{"alice"}, nil, "Alice", "", api.ErrForbidden, api.ErrForbidden},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
@@ -62,7 +64,7 @@ func TestWhatACertificateMayDoIsInTheLists(t *testing.T) {
 			r := serve(t, newFake(), web.Options{
 				Listen: "127.0.0.1:0", CertFile: cert, KeyFile: key, ClientCAFile: ca.file, Admins: test.admins, Readers: test.readers,
 			})
-			c := client(t, web.Endpoint{URL: r.url("https"), CAFile: ca.file, CertFile: clientCert, KeyFile: clientKey})
+			c := clientOf(t, client.Endpoint{URL: r.url("https"), CAFile: ca.file, CertFile: clientCert, KeyFile: clientKey})
 			if _, err := c.Runs(t.Context()); !errors.Is(err, test.get) {
 				t.Errorf("to look is answered %v; want %v", err, test.get)
 			}
@@ -82,8 +84,8 @@ func TestATokenCountsBeforeACertificate(t *testing.T) {
 	r := serve(t, newFake(), web.Options{
 		Listen: "127.0.0.1:0", CertFile: cert, KeyFile: key, ClientCAFile: ca.file, TokenFile: admin, Readers: []string{"alice"},
 	})
-	for token, want := range map[string]error{"": web.ErrForbidden, admin: nil, file(t, readToken): web.ErrUnauthorized} {
-		c := client(t, web.Endpoint{URL: r.url("https"), CAFile: ca.file, CertFile: clientCert, KeyFile: clientKey, TokenFile: token})
+	for token, want := range map[string]error{"": api.ErrForbidden, admin: nil, file(t, readToken): api.ErrUnauthorized} {
+		c := clientOf(t, client.Endpoint{URL: r.url("https"), CAFile: ca.file, CertFile: clientCert, KeyFile: clientKey, TokenFile: token})
 		if err := c.Stop(t.Context(), "prod"); !errors.Is(err, want) {
 			t.Errorf("with the token file %q: %v; want %v", token, err, want)
 		}
@@ -97,14 +99,14 @@ func TestACertificateOfAnAuthorityThatIsGoneCountsNoMore(t *testing.T) {
 	cert, key := ca.issue("daemon", x509.ExtKeyUsageServerAuth)
 	clientCert, clientKey := ca.issueTo("alice", "")
 	r := serve(t, newFake(), web.Options{Listen: "127.0.0.1:0", CertFile: cert, KeyFile: key, ClientCAFile: file(t, read(t, ca.file))})
-	c := client(t, web.Endpoint{URL: r.url("https"), CAFile: ca.file, CertFile: clientCert, KeyFile: clientKey})
+	c := clientOf(t, client.Endpoint{URL: r.url("https"), CAFile: ca.file, CertFile: clientCert, KeyFile: clientKey})
 	if _, err := c.Runs(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	ended := make(chan error, 1)
 	began := make(chan struct{}, 10)
 	go func() {
-		ended <- c.StreamEvents(t.Context(), web.StreamOptions{Follow: true}, func(web.Event) error { began <- struct{}{}; return nil })
+		ended <- c.StreamEvents(t.Context(), api.StreamOptions{Follow: true}, func(api.Event) error { began <- struct{}{}; return nil })
 	}()
 	until(t, "the stream to be open", func() bool { return r.server.OpenStreams() == 1 })
 	if err := os.WriteFile(r.opts.ClientCAFile, []byte(read(t, next.file)), 0o600); err != nil {
@@ -113,10 +115,10 @@ func TestACertificateOfAnAuthorityThatIsGoneCountsNoMore(t *testing.T) {
 	if err := r.server.Reload(); err != nil {
 		t.Fatal(err)
 	}
-	if err := <-ended; !errors.Is(err, web.ErrUnauthorized) {
+	if err := <-ended; !errors.Is(err, api.ErrUnauthorized) {
 		t.Errorf("the stream ends with %v; want ErrUnauthorized", err)
 	}
-	if _, err := c.Runs(t.Context()); !errors.Is(err, web.ErrUnauthorized) {
+	if _, err := c.Runs(t.Context()); !errors.Is(err, api.ErrUnauthorized) {
 		t.Errorf("the next call is answered %v; want ErrUnauthorized", err)
 	}
 }

@@ -6,14 +6,8 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"strings"
 
-	"github.com/talos-provision/provision/internal/input"
-)
-
-const (
-	minToken = 16
-	maxToken = 4096
+	"github.com/talos-provision/provision/provisioner/api/transport"
 )
 
 // credentials are the contents of the files in Options.
@@ -73,7 +67,7 @@ func (o Options) readCredentials() (*credentials, error) {
 	if o.CertFile == "" {
 		return &c, nil
 	}
-	pair, err := readKeyPair(o.CertFile, o.KeyFile)
+	pair, err := transport.ReadKeyPair(o.CertFile, o.KeyFile)
 	if err != nil {
 		return nil, err
 	}
@@ -98,43 +92,17 @@ func (c *credentials) certificate() *x509.Certificate {
 }
 
 func tokenCredential(path string) (*credential, error) {
-	token, err := readToken(path)
+	token, err := transport.ReadToken(path)
 	if err != nil || token == "" {
 		return nil, err
 	}
 	return &credential{hash: hashSecret(token), lifetime: newLifetime(nil)}, nil
 }
 
-// readToken reads the token in a file. Without a file it returns "". No error contains the token.
-func readToken(path string) (string, error) {
-	if path == "" {
-		return "", nil
-	}
-	text, err := input.ReadToken(path)
-	if err != nil {
-		return "", fmt.Errorf("read the token file: %w", err)
-	}
-	if len(text) < minToken || len(text) > maxToken {
-		return "", fmt.Errorf("the token file %s contains %d bytes: a token has %d to %d; `openssl rand -hex 32` generates one", path, len(text), minToken, maxToken)
-	}
-	if strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
-		return "", fmt.Errorf("the token file %s contains a space or a non-ASCII character: it must contain one token of printable ASCII", path)
-	}
-	return text, nil
-}
-
 func readAuthorities(path string) (*credential, error) {
-	pool, raw, err := input.ReadCA(path)
+	pool, raw, err := transport.ReadCA(path)
 	if err != nil {
-		return nil, fmt.Errorf("read the CA file: %w", err)
+		return nil, err
 	}
 	return &credential{hash: sha256.Sum256(raw), pool: pool, lifetime: newLifetime(nil)}, nil
-}
-
-func readKeyPair(certFile, keyFile string) (tls.Certificate, error) {
-	pair, err := input.ReadKeyPair(certFile, keyFile)
-	if err != nil {
-		return pair, fmt.Errorf("read the certificate and its key: %w", err)
-	}
-	return pair, nil
 }

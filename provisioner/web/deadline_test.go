@@ -5,21 +5,23 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // slowComparer waits for a silent node, and then returns the comparison of the others.
 type slowComparer struct {
-	web.Controller
+	api.Controller
 	wait time.Duration
 }
 
-func (s slowComparer) Compare(ctx context.Context, cluster string) (web.Comparison, error) {
+func (s slowComparer) Compare(ctx context.Context, cluster string) (api.Comparison, error) {
 	select {
 	case <-ctx.Done():
-		return web.Comparison{}, ctx.Err()
+		return api.Comparison{}, ctx.Err()
 	case <-time.After(s.wait):
-		return web.Comparison{Cluster: cluster, Nodes: 5}, nil
+		return api.Comparison{Cluster: cluster, Nodes: 5}, nil
 	}
 }
 
@@ -27,7 +29,7 @@ func TestASlowCallWithoutABodyOutlastsTheRequestTimeout(t *testing.T) {
 	t.Parallel()
 	const limit = 50 * time.Millisecond
 	r := serve(t, slowComparer{newFake(), 6 * limit}, web.Options{Socket: socket(t), RequestTimeout: limit})
-	got, err := client(t, web.Endpoint{Socket: r.opts.Socket}).Compare(t.Context(), "prod")
+	got, err := clientOf(t, client.Endpoint{Socket: r.opts.Socket}).Compare(t.Context(), "prod")
 	if err != nil || got.Nodes != 5 {
 		t.Errorf("the comparison has %d nodes and ends with %v; want 5 nodes", got.Nodes, err)
 	}

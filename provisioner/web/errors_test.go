@@ -12,6 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -21,34 +23,34 @@ func TestErrorsOfTheDaemonComeBackAsTheyWere(t *testing.T) {
 	for i := range many {
 		many[i] = fmt.Sprintf("node-%02d", i)
 	}
-	busy := []web.Busy{{Run: "run-7", Cluster: "prod", Nodes: many}}
+	busy := []api.Busy{{Run: "run-7", Cluster: "prod", Nodes: many}}
 	changed := aPlan()
 	for _, test := range []struct {
 		name string
 		err  error
 		is   error
 		says string
-		plan *web.PlanAnswer
-		busy []web.Busy
+		plan *api.PlanAnswer
+		busy []api.Busy
 	}{
-		{"busy", web.BusyWith(busy...), web.ErrBusy, "node-07 and 4 more", nil, busy},
-		{"plan changed", web.PlanChanged(changed), web.ErrPlanChanged, "confirm it", &changed, nil},
-		{"plan changed, with words around", fmt.Errorf("start prod: %w", web.PlanChanged(changed)), web.ErrPlanChanged, "start prod: ", &changed, nil},
-		{"not found", fmt.Errorf("cluster x: %w", web.ErrNotFound), web.ErrNotFound, "cluster x", nil, nil},
-		{"invalid", web.Invalid(errors.New("selector: no ="), "write key=value"), web.ErrInvalid, "selector: no =; write key=value", nil, nil},
-		{"not the leader", web.Unavailable(errors.New("host b leads"), "ask host b"), web.ErrUnavailable, "host b leads; ask host b", nil, nil},
-		{"late", fmt.Errorf("ask etcd: %w", context.DeadlineExceeded), &web.Error{Code: web.CodeTimeout}, "ask etcd", nil, nil},
-		{"anything else", errors.New("disk on fire"), &web.Error{Code: web.CodeInternal}, "disk on fire; check the daemon log", nil, nil},
+		{"busy", api.BusyWith(busy...), api.ErrBusy, "node-07 and 4 more", nil, busy},
+		{"plan changed", api.PlanChanged(changed), api.ErrPlanChanged, "confirm it", &changed, nil},
+		{"plan changed, with words around", fmt.Errorf("start prod: %w", api.PlanChanged(changed)), api.ErrPlanChanged, "start prod: ", &changed, nil},
+		{"not found", fmt.Errorf("cluster x: %w", api.ErrNotFound), api.ErrNotFound, "cluster x", nil, nil},
+		{"invalid", api.Invalid(errors.New("selector: no ="), "write key=value"), api.ErrInvalid, "selector: no =; write key=value", nil, nil},
+		{"not the leader", api.Unavailable(errors.New("host b leads"), "ask host b"), api.ErrUnavailable, "host b leads; ask host b", nil, nil},
+		{"late", fmt.Errorf("ask etcd: %w", context.DeadlineExceeded), &api.Error{Code: api.CodeTimeout}, "ask etcd", nil, nil},
+		{"anything else", errors.New("disk on fire"), &api.Error{Code: api.CodeInternal}, "disk on fire; check the daemon log", nil, nil},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			daemon := newFake()
 			daemon.fail = test.err
 			r := serve(t, daemon, web.Options{Socket: socket(t)})
-			c := client(t, web.Endpoint{Socket: r.opts.Socket})
+			c := clientOf(t, client.Endpoint{Socket: r.opts.Socket})
 			calls := []func() error{
 				func() error {
-					_, err := c.Start(t.Context(), web.RunRequest{Cluster: "prod", Digest: "d"})
+					_, err := c.Start(t.Context(), api.RunRequest{Cluster: "prod", Digest: "d"})
 					return err
 				},
 				func() error { return c.Stop(t.Context(), "prod") },
@@ -59,11 +61,11 @@ func TestErrorsOfTheDaemonComeBackAsTheyWere(t *testing.T) {
 			}
 			for i, call := range calls {
 				err := call()
-				var e *web.Error
+				var e *api.Error
 				if !errors.Is(err, test.is) || !errors.As(err, &e) || !strings.Contains(err.Error(), test.says) {
 					t.Fatalf("call %d: the error is %v; want %v that says %q", i, err, test.is, test.says)
 				}
-				if errors.Is(err, web.ErrForbidden) {
+				if errors.Is(err, api.ErrForbidden) {
 					t.Error("every error is every error")
 				}
 				if diff := cmp.Diff(test.plan, e.Plan, inPlans) + cmp.Diff(test.busy, e.Busy); diff != "" {
@@ -78,21 +80,21 @@ func TestNoAnswerIsUnreachableAndSaysWhatToDo(t *testing.T) {
 	t.Parallel()
 	const address = "127.77.77.77:1" // nothing listens on port 1 of an address that only this test names
 	for _, test := range []struct {
-		endpoint web.Endpoint
+		endpoint client.Endpoint
 		says     string
 	}{
-		{web.Endpoint{Socket: socket(t)}, "start `provision serve`"},
-		{web.Endpoint{URL: "http://" + address}, address},
+		{client.Endpoint{Socket: socket(t)}, "start `provision serve`"},
+		{client.Endpoint{URL: "http://" + address}, address},
 	} {
-		c := client(t, test.endpoint)
+		c := clientOf(t, test.endpoint)
 		_, err := c.Runs(t.Context())
-		if !errors.Is(err, web.ErrUnreachable) || !strings.Contains(err.Error(), test.says) {
+		if !errors.Is(err, api.ErrUnreachable) || !strings.Contains(err.Error(), test.says) {
 			t.Errorf("%s: the error is %v; want ErrUnreachable that says %q", test.endpoint, err, test.says)
 		}
 		if c.Available(t.Context()) {
 			t.Errorf("%s is available", test.endpoint)
 		}
-		if err := c.StreamEvents(t.Context(), web.StreamOptions{Follow: true}, nil); !errors.Is(err, web.ErrUnreachable) {
+		if err := c.StreamEvents(t.Context(), api.StreamOptions{Follow: true}, nil); !errors.Is(err, api.ErrUnreachable) {
 			t.Errorf("%s: a stream that never began ends with %v; want ErrUnreachable", test.endpoint, err)
 		}
 	}
@@ -107,7 +109,7 @@ func TestAHungDaemonIsNotAvailable(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = mute.Close() })
-	if client(t, web.Endpoint{Socket: path}).Available(t.Context()) {
+	if clientOf(t, client.Endpoint{Socket: path}).Available(t.Context()) {
 		t.Error("a daemon that says nothing is available")
 	}
 }
@@ -120,12 +122,12 @@ func TestABackupThatFailsOnItsWayIsNoBackup(t *testing.T) {
 		backup func(io.Writer) error
 		is     error
 	}{
-		{"before its first byte", func(io.Writer) error { return broken }, &web.Error{Code: web.CodeInternal}},
+		{"before its first byte", func(io.Writer) error { return broken }, &api.Error{Code: api.CodeInternal}},
 		{"on its way", func(w io.Writer) error {
 			_, err := w.Write(make([]byte, 100_000))
 			return errors.Join(err, broken)
-		}, web.ErrUnreachable},
-		{"empty", func(io.Writer) error { return nil }, &web.Error{Code: web.CodeInternal}},
+		}, api.ErrUnreachable},
+		{"empty", func(io.Writer) error { return nil }, &api.Error{Code: api.CodeInternal}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
@@ -133,7 +135,7 @@ func TestABackupThatFailsOnItsWayIsNoBackup(t *testing.T) {
 			daemon.backups = test.backup
 			r := serve(t, daemon, web.Options{Socket: socket(t)})
 			var copied bytes.Buffer
-			if err := client(t, web.Endpoint{Socket: r.opts.Socket}).Backup(t.Context(), &copied); !errors.Is(err, test.is) {
+			if err := clientOf(t, client.Endpoint{Socket: r.opts.Socket}).Backup(t.Context(), &copied); !errors.Is(err, test.is) {
 				t.Errorf("the backup of %d bytes ends with %v; want %v", copied.Len(), err, test.is)
 			}
 		})
@@ -146,8 +148,8 @@ func TestAPanicOfTheDaemonIsAnErrorInTheLog(t *testing.T) {
 	daemon.backups = func(io.Writer) error { panic("oh no") }
 	log := newLog()
 	r := serve(t, daemon, web.Options{Socket: socket(t), Log: log.logger()})
-	err := client(t, web.Endpoint{Socket: r.opts.Socket}).Backup(t.Context(), io.Discard)
-	if !errors.Is(err, &web.Error{Code: web.CodeInternal}) || strings.Contains(err.Error(), "oh no") {
+	err := clientOf(t, client.Endpoint{Socket: r.opts.Socket}).Backup(t.Context(), io.Discard)
+	if !errors.Is(err, &api.Error{Code: api.CodeInternal}) || strings.Contains(err.Error(), "oh no") {
 		t.Errorf("the error is %v; want an internal one", err)
 	}
 	if text := log.String(); !strings.Contains(text, "oh no") || !strings.Contains(text, "errors_test.go") {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/support/clitest"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -17,9 +19,9 @@ func TestOnlyAClientThatMeetsAnExpiredCertificateIsToldToReloadTheDaemon(t *test
 		certFile, keyFile := clitest.WriteCertificateUntil(t, t.TempDir(), "127.0.0.1", time.Now().Add(left))
 		daemon := serve(t, newFake(), web.Options{Listen: "127.0.0.1:0", CertFile: certFile, KeyFile: keyFile})
 
-		_, err := client(t, web.Endpoint{URL: daemon.url("https"), CAFile: stranger.file}).Runs(t.Context())
+		_, err := clientOf(t, client.Endpoint{URL: daemon.url("https"), CAFile: stranger.file}).Runs(t.Context())
 
-		failed, is := errors.AsType[*web.Error](err)
+		failed, is := errors.AsType[*api.Error](err)
 		if !is || strings.Contains(failed.Hint, "systemctl reload provision") != wantsReload {
 			t.Errorf("with %s left, the error is %v", left, err)
 		}

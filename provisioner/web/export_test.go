@@ -4,32 +4,27 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 )
 
 // MakeHasty shortens the pauses of a client.
-func (c *Client) MakeHasty(silence time.Duration) {
-	c.pace = pace{firstRetry: time.Millisecond, maxRetry: 20 * time.Millisecond, poll: time.Millisecond, silence: silence}
+func MakeHasty(c *client.Client, silence time.Duration) {
+	c.Pace = client.Pace{FirstRetry: time.Millisecond, MaxRetry: 20 * time.Millisecond, Poll: time.Millisecond, Silence: silence}
 }
 
 // DecodeRun and DecodeHold read bodies, DecodeEvents the query of a stream.
 var (
-	DecodeRun  = readRequest[RunRequest]
+	DecodeRun  = readRequest[api.RunRequest]
 	DecodeHold = func(body []byte) (string, error) {
-		r, err := readRequest[holdRequest](body)
+		r, err := readRequest[api.HoldRequest](body)
 		return r.Reason, err
 	}
 	DecodeEvents = func(query url.Values, header http.Header) (after uint64, follow, sse bool, err error) {
 		q, err := readEventQuery(query, header)
 		return q.after, q.follow, q.sse, err
 	}
-)
-
-// Types whose JSON is part of the API and that no user of the package needs.
-type (
-	HoldRequest    = holdRequest
-	LoginRequest   = loginRequest
-	SuspendRequest = suspendRequest
-	StreamEnd      = streamEnd
 )
 
 // RouteInfo is what the document says of a route.
@@ -50,9 +45,9 @@ func Routes() []RouteInfo {
 }
 
 // Codes are the codes that a server sends.
-func Codes() []Code {
-	codes := make([]Code, 0, len(statuses))
-	for c := range statuses {
+func Codes() []api.Code {
+	codes := make([]api.Code, 0, len(api.StatusOfCode))
+	for c := range api.StatusOfCode {
 		codes = append(codes, c)
 	}
 	return codes

@@ -10,9 +10,8 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // moment is when everything happened, as JSON gives it back.
@@ -20,7 +19,7 @@ var moment = time.Date(2026, 3, 4, 5, 6, 7, 89, time.UTC)
 
 // fake is a daemon that does nothing but remember what it was asked.
 type fake struct {
-	web.Controller // is nil, so a test that needs another call must add it
+	api.Controller // is nil, so a test that needs another call must add it
 
 	mu      sync.Mutex
 	asked   []any    // in order
@@ -29,9 +28,9 @@ type fake struct {
 	grown   chan struct{} // closed at the next event
 
 	fail    error // of every call, when it is set
-	checks  []web.Check
+	checks  []api.Check
 	backups func(io.Writer) error
-	runs    func() ([]web.RunInfo, error)
+	runs    func() ([]api.RunInfo, error)
 	block   chan struct{} // Plan waits for it to be closed, when it is set
 
 	streaming atomic.Int64 // calls of Events that have not returned
@@ -40,14 +39,14 @@ type fake struct {
 }
 
 func newFake() *fake {
-	return &fake{grown: make(chan struct{}), checks: []web.Check{{Name: "state", OK: true, Vital: true, What: "reachable"}, {Name: "leader", OK: true, What: "leads site berlin"}}}
+	return &fake{grown: make(chan struct{}), checks: []api.Check{{Name: "state", OK: true, Vital: true, What: "reachable"}, {Name: "leader", OK: true, What: "leads site berlin"}}}
 }
 
 func (f *fake) note(ctx context.Context, what any) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.asked = append(f.asked, what)
-	f.callers = append(f.callers, web.Caller(ctx))
+	f.callers = append(f.callers, api.Caller(ctx))
 	return f.fail
 }
 
@@ -61,10 +60,10 @@ func (f *fake) last() (what any, by string) {
 	return f.asked[len(f.asked)-1], f.callers[len(f.callers)-1]
 }
 
-func aPlan() web.PlanAnswer {
-	return web.PlanAnswer{Digest: "sha256:4711", Plan: install.Plan{Cluster: "prod", Resumes: "run-0", Nodes: []install.PlanNode{{
-		Cluster: "prod", Node: "node-01", Action: install.ActionHold, Until: install.UntilReady, Reason: "a configured Talos answers",
-		Hint: "name it", Cause: install.CauseConfigured, BMC: "10.0.0.1", Power: "On", IdentifiedBy: identity.KeySerial,
+func aPlan() api.PlanAnswer {
+	return api.PlanAnswer{Digest: "sha256:4711", Plan: api.Plan{Cluster: "prod", Resumes: "run-0", Nodes: []api.PlanNode{{
+		Cluster: "prod", Node: "node-01", Action: api.ActionHold, Until: api.UntilReady, Reason: "a configured Talos answers",
+		Hint: "name it", Cause: api.CauseConfigured, BMC: "10.0.0.1", Power: "On", IdentifiedBy: identity.KeySerial,
 		Facts: identity.Facts{Serial: "S1", MACs: []string{"00:11:22:33:44:55"}}, KernelArgs: `ip=10.0.0.9::10.0.0.1 a="<&>"`,
 	}}}}
 }
@@ -76,10 +75,10 @@ func aNode(name, state string) store.Node {
 	}
 }
 
-func someRuns() []web.RunInfo {
-	return []web.RunInfo{
+func someRuns() []api.RunInfo {
+	return []api.RunInfo{
 		{ID: "run-2", Cluster: "prod", Started: moment, By: "token", After: 1 << 60, Nodes: 2, States: map[string]int{"Booting": 2}},
-		{ID: "run-1", Cluster: "prod", Started: moment, Finished: moment.Add(time.Hour), Nodes: 3, Error: "interrupted", Summary: &web.RunSummary{
+		{ID: "run-1", Cluster: "prod", Started: moment, Finished: moment.Add(time.Hour), Nodes: 3, Error: "interrupted", Summary: &api.RunSummary{
 			Run: "run-1", Done: []store.Node{aNode("node-01", "Ready")}, Failed: []store.Node{aNode("node-02", "Failed")}, Held: []store.Node{},
 			Unfinished: []store.Node{}, Skipped: aPlan().Plan.Nodes,
 		}},
@@ -90,11 +89,11 @@ func someUnknown() []store.Unknown {
 	return []store.Unknown{{Seen: moment, Times: 3, Source: "10.0.0.77", Facts: identity.Facts{Serial: "?"}, NICs: []string{"aa:bb:cc:dd:ee:ff"}, Reason: "nobody's"}}
 }
 
-func anInventory() web.InventoryInfo {
-	return web.InventoryInfo{
+func anInventory() api.InventoryInfo {
+	return api.InventoryInfo{
 		Source: "https://git.example/fleet", Generation: "g1", Loaded: moment, Clusters: 1, Nodes: 10, Install: 8,
-		Commit: &web.Commit{Hash: "h", Author: "a", Subject: "s", Time: moment, VerifiedBy: "k"},
-		Refused: &web.Refusal{Generation: "g2", Time: moment, Error: "invalid", Findings: []inventory.Finding{
+		Commit: &api.Commit{Hash: "h", Author: "a", Subject: "s", Time: moment, VerifiedBy: "k"},
+		Refused: &api.Refusal{Generation: "g2", Time: moment, Error: "invalid", Findings: []inventory.Finding{
 			{Severity: inventory.Warning, Rule: "r", File: "nodes/a.yaml", Line: 3, Column: 1, Field: "bmc.address", Message: "m", Hint: "h"},
 		}},
 	}
@@ -104,24 +103,24 @@ func aHold() store.Hold {
 	return store.Hold{Cluster: "prod", Node: "node-01", Reason: "disk is on order", By: "uid 0", Since: moment}
 }
 
-func (f *fake) Plan(ctx context.Context, r web.RunRequest) (web.PlanAnswer, error) {
+func (f *fake) Plan(ctx context.Context, r api.RunRequest) (api.PlanAnswer, error) {
 	f.planning.Add(1)
 	defer f.planning.Add(-1)
 	if f.block != nil {
 		select {
 		case <-f.block:
 		case <-ctx.Done():
-			return web.PlanAnswer{}, ctx.Err()
+			return api.PlanAnswer{}, ctx.Err()
 		}
 	}
 	return aPlan(), f.note(ctx, r)
 }
 
-func (f *fake) Start(ctx context.Context, r web.RunRequest) (web.RunInfo, error) {
+func (f *fake) Start(ctx context.Context, r api.RunRequest) (api.RunInfo, error) {
 	return someRuns()[0], f.note(ctx, r)
 }
 
-func (f *fake) Runs(ctx context.Context) ([]web.RunInfo, error) {
+func (f *fake) Runs(ctx context.Context) ([]api.RunInfo, error) {
 	if f.runs != nil {
 		return f.runs()
 	}
@@ -137,69 +136,69 @@ func (f *fake) Nodes(ctx context.Context, cluster string) ([]store.Node, error) 
 	return []store.Node{aNode("node-01", "Ready")}, f.note(ctx, "nodes "+cluster)
 }
 
-func someFleet() []web.InventoryNode {
-	return []web.InventoryNode{{
+func someFleet() []api.InventoryNode {
+	return []api.InventoryNode{{
 		Cluster: "prod", Node: "node-01", File: "prod/node-01.yaml", Install: true, IP: "10.0.0.9", BMC: "10.0.0.1", TalosVersion: "v1.13.9",
 		Arch: "amd64", Labels: map[string]string{"role": "worker"}, Facts: identity.Facts{Serial: "S1"},
 	}}
 }
 
-func aDetail() web.NodeDetail {
+func aDetail() api.NodeDetail {
 	record, hold := aNode("node-01", "Ready"), aHold()
-	return web.NodeDetail{
+	return api.NodeDetail{
 		Cluster: "prod", Node: "node-01", Inventory: &someFleet()[0], Record: &record, Hold: &hold, Conflict: "serial S1 is also node-02's",
 		Boot: &store.Boot{
 			Cluster: "prod", Node: "node-01", Time: moment, Source: "10.0.0.9", Facts: identity.Facts{Serial: "S1"}, Arch: "amd64", Platform: "efi",
 			Manufacturer: "M", Product: "P", NICs: []string{"aa:bb:cc:dd:ee:ff"}, Kind: "install", Reason: "it is armed", Script: "#!ipxe\n",
 		},
-		Events: []web.Event{{Seq: 7, Event: store.Event{Time: moment, Run: "run-1", Cluster: "prod", Node: "node-01", State: "Ready", Previous: "Installed"}}},
+		Events: []api.Event{{Seq: 7, Event: store.Event{Time: moment, Run: "run-1", Cluster: "prod", Node: "node-01", State: "Ready", Previous: "Installed"}}},
 	}
 }
 
-func someCollisions() []web.Collision {
-	return []web.Collision{{Key: identity.KeySerial, Value: "S1", Nodes: []string{"prod/node-01", "prod/node-02"}, Frozen: []string{"prod/node-02"}}}
+func someCollisions() []api.Collision {
+	return []api.Collision{{Key: identity.KeySerial, Value: "S1", Nodes: []string{"prod/node-01", "prod/node-02"}, Frozen: []string{"prod/node-02"}}}
 }
 
-func someUpgrades() []web.UpgradeInfo {
-	return []web.UpgradeInfo{{
+func someUpgrades() []api.UpgradeInfo {
+	return []api.UpgradeInfo{{
 		ID: "upgrade-1", Cluster: "prod", Target: "v1.13.9", Started: moment, Stopped: "node-02 failed",
-		Nodes: []web.UpgradeNode{{Node: "node-02", Role: "worker", State: "Failed", From: "v1.12.0", Since: moment, Message: "m", Error: "e", Hint: "h"}},
+		Nodes: []api.UpgradeNode{{Node: "node-02", Role: "worker", State: "Failed", From: "v1.12.0", Since: moment, Message: "m", Error: "e", Hint: "h"}},
 	}}
 }
 
-func (f *fake) Fleet(ctx context.Context, cluster string) ([]web.InventoryNode, error) {
+func (f *fake) Fleet(ctx context.Context, cluster string) ([]api.InventoryNode, error) {
 	return someFleet(), f.note(ctx, "fleet "+cluster)
 }
 
-func (f *fake) Detail(ctx context.Context, cluster, node string) (web.NodeDetail, error) {
+func (f *fake) Detail(ctx context.Context, cluster, node string) (api.NodeDetail, error) {
 	return aDetail(), f.note(ctx, "detail "+cluster+" "+node)
 }
 
-func somePlans() []web.Planning {
-	return []web.Planning{{Cluster: "prod", Done: 37, Total: 100, Slow: []string{"node-38"}}}
+func somePlans() []api.Planning {
+	return []api.Planning{{Cluster: "prod", Done: 37, Total: 100, Slow: []string{"node-38"}}}
 }
 
-func (f *fake) Planning(ctx context.Context) ([]web.Planning, error) {
+func (f *fake) Planning(ctx context.Context) ([]api.Planning, error) {
 	return somePlans(), f.note(ctx, "planning")
 }
 
-func (f *fake) Collisions(ctx context.Context) ([]web.Collision, error) {
+func (f *fake) Collisions(ctx context.Context) ([]api.Collision, error) {
 	return someCollisions(), f.note(ctx, "collisions")
 }
 
-func (f *fake) Upgrades(ctx context.Context) ([]web.UpgradeInfo, error) {
+func (f *fake) Upgrades(ctx context.Context) ([]api.UpgradeInfo, error) {
 	return someUpgrades(), f.note(ctx, "upgrades")
 }
 
-func anUpgradeRequest() web.UpgradeRequest {
-	return web.UpgradeRequest{Cluster: "prod", Nodes: "node-[01-09]", To: "v1.13.9", MaxUnavailable: "25%", NoDrain: true, PullTimeout: "5m", Digest: "sha256:4711"}
+func anUpgradeRequest() api.UpgradeRequest {
+	return api.UpgradeRequest{Cluster: "prod", Nodes: "node-[01-09]", To: "v1.13.9", MaxUnavailable: "25%", NoDrain: true, PullTimeout: "5m", Digest: "sha256:4711"}
 }
 
-func (f *fake) PlanUpgrade(ctx context.Context, r web.UpgradeRequest) (web.UpgradePlanAnswer, error) {
-	return web.UpgradePlanAnswer{Digest: "sha256:4711", Plan: map[string]any{"cluster": "prod"}}, f.note(ctx, r)
+func (f *fake) PlanUpgrade(ctx context.Context, r api.UpgradeRequest) (api.UpgradePlanAnswer, error) {
+	return api.UpgradePlanAnswer{Digest: "sha256:4711", Plan: map[string]any{"cluster": "prod"}}, f.note(ctx, r)
 }
 
-func (f *fake) StartUpgrade(ctx context.Context, r web.UpgradeRequest) (web.UpgradeInfo, error) {
+func (f *fake) StartUpgrade(ctx context.Context, r api.UpgradeRequest) (api.UpgradeInfo, error) {
 	return someUpgrades()[0], f.note(ctx, r)
 }
 
@@ -207,23 +206,23 @@ func (f *fake) StopUpgrade(ctx context.Context, cluster string) error {
 	return f.note(ctx, "stop upgrade "+cluster)
 }
 
-func aRemoval() web.RemovalInfo {
-	return web.RemovalInfo{ID: "removal-1", Cluster: "prod", Node: "node-03", By: "root", After: 7, Outcome: web.UpgradeDone, Remains: "prod/node-03.yaml:3"}
+func aRemoval() api.RemovalInfo {
+	return api.RemovalInfo{ID: "removal-1", Cluster: "prod", Node: "node-03", By: "root", After: 7, Outcome: api.UpgradeDone, Remains: "prod/node-03.yaml:3"}
 }
 
-func (f *fake) PlanRemoval(ctx context.Context, r web.RemovalRequest) (web.RemovalPlanAnswer, error) {
-	return web.RemovalPlanAnswer{Plan: map[string]any{"cluster": "prod"}}, f.note(ctx, r)
+func (f *fake) PlanRemoval(ctx context.Context, r api.RemovalRequest) (api.RemovalPlanAnswer, error) {
+	return api.RemovalPlanAnswer{Plan: map[string]any{"cluster": "prod"}}, f.note(ctx, r)
 }
 
-func (f *fake) StartRemoval(ctx context.Context, r web.RemovalRequest) (web.RemovalInfo, error) {
+func (f *fake) StartRemoval(ctx context.Context, r api.RemovalRequest) (api.RemovalInfo, error) {
 	return aRemoval(), f.note(ctx, r)
 }
 
-func (f *fake) Removals(ctx context.Context) ([]web.RemovalInfo, error) {
-	return []web.RemovalInfo{aRemoval()}, f.note(ctx, "removals")
+func (f *fake) Removals(ctx context.Context) ([]api.RemovalInfo, error) {
+	return []api.RemovalInfo{aRemoval()}, f.note(ctx, "removals")
 }
 
-func (f *fake) AbandonUpgrade(ctx context.Context, cluster string) (web.UpgradeInfo, error) {
+func (f *fake) AbandonUpgrade(ctx context.Context, cluster string) (api.UpgradeInfo, error) {
 	return someUpgrades()[0], f.note(ctx, "abandon "+cluster)
 }
 
@@ -253,7 +252,7 @@ func (f *fake) Release(ctx context.Context, cluster, node string) error {
 	return f.note(ctx, "release "+cluster+" "+node)
 }
 
-func (f *fake) Inventory(ctx context.Context) (web.InventoryInfo, error) {
+func (f *fake) Inventory(ctx context.Context) (api.InventoryInfo, error) {
 	return anInventory(), f.note(ctx, "inventory")
 }
 
@@ -270,7 +269,7 @@ func (f *fake) Backup(ctx context.Context, w io.Writer) error {
 	return f.note(ctx, "backup")
 }
 
-func (f *fake) Health(context.Context) []web.Check { return f.checks }
+func (f *fake) Health(context.Context) []api.Check { return f.checks }
 
 // record adds an event; nobody who reads them can hold it up.
 func (f *fake) record(e store.Event) {

@@ -10,6 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -85,7 +86,7 @@ func FuzzEventQuery(f *testing.F) {
 // isInvalid checks that an error is reported as a client error, and is short enough to be logged.
 func isInvalid(t *testing.T, err error) {
 	t.Helper()
-	if !errors.Is(err, web.ErrInvalid) {
+	if !errors.Is(err, api.ErrInvalid) {
 		t.Errorf("the error is %v; want ErrInvalid", err)
 	}
 }

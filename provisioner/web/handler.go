@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // handler answers a call, by answer or by write.
@@ -40,13 +41,13 @@ func returns[T any](find func(*Server, *call) (T, error)) handler {
 }
 
 // reads makes a handler from a method of the Controller.
-func reads[T any](find func(Controller, context.Context) (T, error)) handler {
+func reads[T any](find func(api.Controller, context.Context) (T, error)) handler {
 	return returns(func(s *Server, c *call) (T, error) { return find(s.control, c.Context()) })
 }
 
 // readsCluster makes a handler from a method of the Controller that takes the query parameter
 // cluster.
-func readsCluster[T any](find func(Controller, context.Context, string) (T, error)) handler {
+func readsCluster[T any](find func(api.Controller, context.Context, string) (T, error)) handler {
 	return returns(func(s *Server, c *call) (T, error) { return find(s.control, c.Context(), c.URL.Query().Get("cluster")) })
 }
 
@@ -61,12 +62,12 @@ func does(act func(*Server, *call) error) handler {
 }
 
 // onCluster makes a handler from a method of the Controller that takes the cluster in the path.
-func onCluster[T any](act func(Controller, context.Context, string) (T, error)) handler {
+func onCluster[T any](act func(api.Controller, context.Context, string) (T, error)) handler {
 	return returns(func(s *Server, c *call) (T, error) { return act(s.control, c.Context(), c.PathValue("cluster")) })
 }
 
 // plans makes a handler from a method of the Controller that plans a job.
-func plans[In request, Plan any](plan func(Controller, context.Context, In) (Plan, error)) handler {
+func plans[In request, Plan any](plan func(api.Controller, context.Context, In) (Plan, error)) handler {
 	return accepts(func(s *Server, c *call, r In) (Plan, error) { return plan(s.control, c.Context(), r) })
 }
 
@@ -141,7 +142,7 @@ func noRoute(mux *http.ServeMux, r *http.Request) error {
 		}
 	}
 	if len(allowed) > 0 {
-		return &Error{Code: CodeMethod, Message: r.URL.Path + " does not support " + r.Method, Hint: "use " + strings.Join(allowed, " or ")}
+		return &api.Error{Code: api.CodeMethod, Message: r.URL.Path + " does not support " + r.Method, Hint: "use " + strings.Join(allowed, " or ")}
 	}
-	return &Error{Code: CodeNotFound, Message: "there is nothing at " + r.URL.Path, Hint: Prefix + "/openapi.json describes the API; client and daemon versions may differ"}
+	return &api.Error{Code: api.CodeNotFound, Message: "there is nothing at " + r.URL.Path, Hint: api.Prefix + "/openapi.json describes the API; client and daemon versions may differ"}
 }

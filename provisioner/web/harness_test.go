@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -36,7 +38,7 @@ type running struct {
 }
 
 // serve starts a server that runs until the test ends.
-func serve(t *testing.T, c web.Controller, o web.Options) *running {
+func serve(t *testing.T, c api.Controller, o web.Options) *running {
 	t.Helper()
 	server, err := web.New(c, o)
 	if err != nil {
@@ -69,14 +71,14 @@ func serve(t *testing.T, c web.Controller, o web.Options) *running {
 
 func (r *running) url(scheme string) string { return scheme + "://" + r.server.Addr().String() }
 
-// client returns a client that retries at once and waits a long time for a silent server.
-func client(t *testing.T, e web.Endpoint) *web.Client {
+// clientOf returns a client that retries at once and waits a long time for a silent server.
+func clientOf(t *testing.T, e client.Endpoint) *client.Client {
 	t.Helper()
-	c, err := web.NewClient(e)
+	c, err := client.New(e)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.MakeHasty(patience)
+	web.MakeHasty(c, patience)
 	t.Cleanup(c.Close)
 	return c
 }

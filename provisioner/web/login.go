@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 const (
@@ -61,7 +63,7 @@ func (s *Server) login(w *response, c *call) error {
 func (s *Server) loginByToken(w *response, c *call) error {
 	c.Body = http.MaxBytesReader(w, c.Body, maxLogin)
 	if err := c.ParseForm(); err != nil {
-		return Invalid(fmt.Errorf("read the login: %w", err), "fill in the form of the login page")
+		return api.Invalid(fmt.Errorf("read the login: %w", err), "fill in the form of the login page")
 	}
 	token, next := strings.TrimSpace(c.PostForm.Get("token")), LocalPath(c.PostForm.Get("next"))
 	if wait, ok := s.logins.take(sourceOf(c.RemoteAddr)); !ok {
@@ -118,7 +120,7 @@ func (s *Server) refuseLogin(w *response, c *call, status int, next, why string)
 	again.Header.Del("Content-Length")
 	again.URL = &url.URL{Path: loginPath, RawQuery: url.Values{"next": {next}}.Encode()}
 	again.RequestURI = again.URL.RequestURI()
-	c.refusedLogin = &Error{Code: CodeUnauthorized, Message: why}
+	c.refusedLogin = &api.Error{Code: api.CodeUnauthorized, Message: why}
 	w.replaceOK = status
 	s.show(w, &call{Request: again}, caller{})
 	return nil

@@ -8,6 +8,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -17,7 +19,7 @@ func TestALoginLink(t *testing.T) {
 	path := socket(t)
 	log := newLog()
 	r, _ := withDashboard(t, func(o *web.Options) { o.Socket, o.TokenFile, o.ReadTokenFile, o.Log = path, "", "", log.logger() })
-	onSocket := client(t, web.Endpoint{Socket: path})
+	onSocket := clientOf(t, client.Endpoint{Socket: path})
 	for role, want := range map[string]shown{
 		"read":  {Method: "GET", Path: "/", Caller: ownName(t), SignedIn: true},
 		"admin": {Method: "GET", Path: "/", Caller: ownName(t), MayAct: true, SignedIn: true},
@@ -44,7 +46,7 @@ func TestALoginLink(t *testing.T) {
 		if got := other.ask("GET", at, ""); got.status != 401 || !strings.Contains(got.page.LoginError, "already been used") || got.header.Get("Set-Cookie") != "" {
 			t.Errorf("used again the link is answered %d, %q", got.status, got.page.LoginError)
 		}
-		if got := b.ask("POST", web.Prefix+"/logins", `{"role":"read"}`, "Content-Type", "application/json"); got.status != 403 {
+		if got := b.ask("POST", api.Prefix+"/logins", `{"role":"read"}`, "Content-Type", "application/json"); got.status != 403 {
 			t.Errorf("a session makes a link: %d %s", got.status, got.body)
 		}
 		secret := at[len("/login?ticket="):]
@@ -62,7 +64,7 @@ func TestALoginLink(t *testing.T) {
 		t.Errorf("from another site the link is answered %d: %s", got.status, got.body)
 	}
 	for _, role := range []string{"", "root"} {
-		if _, err := onSocket.Login(t.Context(), role); !errors.Is(err, web.ErrInvalid) {
+		if _, err := onSocket.Login(t.Context(), role); !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("the role %q: %v", role, err)
 		}
 	}
@@ -76,27 +78,27 @@ func TestWhoMayMakeLoginLinksAndWhereTheyLead(t *testing.T) {
 	r, _ := withDashboard(t, func(o *web.Options) { o.CertFile, o.KeyFile, o.Socket = cert, key, path })
 	for _, test := range []struct {
 		name     string
-		endpoint web.Endpoint
+		endpoint client.Endpoint
 		err      error
 	}{
-		{"token", web.Endpoint{URL: r.url("https"), TokenFile: r.opts.TokenFile, CAFile: ca.file}, nil},
-		{"reading token", web.Endpoint{URL: r.url("https"), TokenFile: r.opts.ReadTokenFile, CAFile: ca.file}, web.ErrForbidden},
-		{"nobody", web.Endpoint{URL: r.url("https"), CAFile: ca.file}, web.ErrUnauthorized},
-		{"socket", web.Endpoint{Socket: path}, nil},
+		{"token", client.Endpoint{URL: r.url("https"), TokenFile: r.opts.TokenFile, CAFile: ca.file}, nil},
+		{"reading token", client.Endpoint{URL: r.url("https"), TokenFile: r.opts.ReadTokenFile, CAFile: ca.file}, api.ErrForbidden},
+		{"nobody", client.Endpoint{URL: r.url("https"), CAFile: ca.file}, api.ErrUnauthorized},
+		{"socket", client.Endpoint{Socket: path}, nil},
 	} {
-		link, err := client(t, test.endpoint).Login(t.Context(), "read")
+		link, err := clientOf(t, test.endpoint).Login(t.Context(), "read")
 		if !errors.Is(err, test.err) || err == nil && !strings.HasPrefix(link.URL, r.url("https")+"/login?ticket=") {
 			t.Errorf("%s: the link is %q, %v; want %v", test.name, link.URL, err, test.err)
 		}
 	}
 	alone := socket(t)
 	serve(t, newFake(), web.Options{Socket: alone, Dashboard: aDashboard()})
-	if _, err := client(t, web.Endpoint{Socket: alone}).Login(t.Context(), "read"); !errors.Is(err, web.ErrUnavailable) || !strings.Contains(err.Error(), "admin.listen") {
+	if _, err := clientOf(t, client.Endpoint{Socket: alone}).Login(t.Context(), "read"); !errors.Is(err, api.ErrUnavailable) || !strings.Contains(err.Error(), "admin.listen") {
 		t.Errorf("without an address the link is %v", err)
 	}
 	none := socket(t)
 	serve(t, newFake(), web.Options{Socket: none, Listen: "127.0.0.1:0"})
-	if _, err := client(t, web.Endpoint{Socket: none}).Login(t.Context(), "read"); !errors.Is(err, web.ErrUnavailable) {
+	if _, err := clientOf(t, client.Endpoint{Socket: none}).Login(t.Context(), "read"); !errors.Is(err, api.ErrUnavailable) {
 		t.Errorf("without a dashboard the link is %v", err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -116,14 +117,14 @@ func TestALoginByToken(t *testing.T) {
 			if diff := cmp.Diff(test.want, b.ask("GET", "/", "").page); diff != "" {
 				t.Errorf("the page knows (-want +got):\n%s", diff)
 			}
-			if got := b.ask("GET", web.Prefix+"/runs", ""); got.status != 200 {
+			if got := b.ask("GET", api.Prefix+"/runs", ""); got.status != 200 {
 				t.Errorf("the API is answered %d to the page", got.status)
 			}
 			want := 403
 			if test.want.MayAct {
 				want = 204
 			}
-			if got := b.ask("POST", web.Prefix+"/runs/prod/stop", "{}", "Content-Type", "application/json"); got.status != want {
+			if got := b.ask("POST", api.Prefix+"/runs/prod/stop", "{}", "Content-Type", "application/json"); got.status != want {
 				t.Errorf("to act is answered %d; want %d", got.status, want)
 			}
 			if asked, by := daemon.last(); test.want.MayAct && (asked != "stop prod" || by != "token") {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -18,8 +20,8 @@ func (adopting) StoredMachines(context.Context) ([]store.Machine, error) {
 	return []store.Machine{{ID: "m2", Cluster: "prod", Node: "node-02", Facts: identity.Facts{Serial: "S2"}, ConfiguredBy: "adoption"}}, nil
 }
 
-func (adopting) PendingRestores(context.Context) (web.PendingRestores, error) {
-	return web.PendingRestores{Unfinished: []web.UnfinishedRestore{}, Stale: []web.StaleMachine{}}, nil
+func (adopting) PendingRestores(context.Context) (api.PendingRestores, error) {
+	return api.PendingRestores{Unfinished: []api.UnfinishedRestore{}, Stale: []api.StaleMachine{}}, nil
 }
 
 func (adopting) Outlets(context.Context) ([]store.Outlet, error) { return nil, nil }
@@ -28,7 +30,7 @@ func TestI23AClientKnowsTheAdoptedMachinesOfItsDaemon(t *testing.T) {
 	t.Parallel()
 	socket := filepath.Join(t.TempDir(), "s")
 	serve(t, adopting{newFake()}, web.Options{Socket: socket})
-	known, err := client(t, web.Endpoint{Socket: socket}).Machines(t.Context())
+	known, err := clientOf(t, client.Endpoint{Socket: socket}).Machines(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

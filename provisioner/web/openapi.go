@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // schemas is the OpenAPI document. Its schemas are written by hand, and a test compares them with the types
@@ -16,8 +18,6 @@ import (
 //
 //go:embed openapi.json
 var schemas []byte
-
-const jsonType = "application/json"
 
 // schema is a JSON schema.
 type schema map[string]any
@@ -34,7 +34,7 @@ func (m media) MarshalJSON() ([]byte, error) {
 	return json.Marshal(content)
 }
 
-func jsonOf[T any]() media { return media{jsonType: schemaOf(reflect.TypeFor[T]())} }
+func jsonOf[T any]() media { return media{api.JSONType: schemaOf(reflect.TypeFor[T]())} }
 
 // schemaOf returns the schema of a list, of a map, or of a type that openapi.json describes by name.
 func schemaOf(t reflect.Type) schema {
@@ -96,7 +96,7 @@ func (rt route) operation() map[string]any {
 		o["parameters"] = parameters
 	}
 	if rt.takes != nil {
-		o["requestBody"] = map[string]any{"required": true, "content": media{jsonType: schemaOf(rt.takes)}}
+		o["requestBody"] = map[string]any{"required": true, "content": media{api.JSONType: schemaOf(rt.takes)}}
 	}
 	if rt.role == roleNone {
 		o["security"] = []any{}

@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/pending"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -80,7 +81,7 @@ type document struct {
 func served(t *testing.T) document {
 	t.Helper()
 	r := serve(t, newFake(), web.Options{Socket: socket(t)})
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://x"+web.Prefix+"/openapi.json", http.NoBody)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://x"+api.Prefix+"/openapi.json", http.NoBody)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,72 +100,72 @@ func served(t *testing.T) document {
 
 // bodies are the Go types of what goes over the wire: of the request and of the answer, where there are any.
 var bodies = map[string]struct{ request, answer any }{
-	"GET /healthz":                                     {nil, web.Health{}},
-	"GET /readyz":                                      {nil, web.Health{}},
+	"GET /healthz":                                     {nil, api.Health{}},
+	"GET /readyz":                                      {nil, api.Health{}},
 	"GET /api/v1/openapi.json":                         {nil, nil},
 	"GET /api/v1/nodes":                                {nil, []store.Node{}},
-	"GET /api/v1/nodes/{cluster}/{node}":               {nil, web.NodeDetail{}},
+	"GET /api/v1/nodes/{cluster}/{node}":               {nil, api.NodeDetail{}},
 	"GET /api/v1/nodes/{cluster}/{node}/kernel-log":    {nil, []string{}},
 	"GET /api/v1/nodes/{cluster}/{node}/hardware":      {nil, bmc.Parts{}},
-	"GET /api/v1/inventory/nodes":                      {nil, []web.InventoryNode{}},
-	"GET /api/v1/collisions":                           {nil, []web.Collision{}},
-	"GET /api/v1/plans":                                {nil, []web.Planning{}},
-	"GET /api/v1/upgrades":                             {nil, []web.UpgradeInfo{}},
-	"POST /api/v1/upgrades/plans":                      {web.UpgradeRequest{}, web.UpgradePlanAnswer{}},
-	"POST /api/v1/upgrades":                            {web.UpgradeRequest{}, web.UpgradeInfo{}},
+	"GET /api/v1/inventory/nodes":                      {nil, []api.InventoryNode{}},
+	"GET /api/v1/collisions":                           {nil, []api.Collision{}},
+	"GET /api/v1/plans":                                {nil, []api.Planning{}},
+	"GET /api/v1/upgrades":                             {nil, []api.UpgradeInfo{}},
+	"POST /api/v1/upgrades/plans":                      {api.UpgradeRequest{}, api.UpgradePlanAnswer{}},
+	"POST /api/v1/upgrades":                            {api.UpgradeRequest{}, api.UpgradeInfo{}},
 	"POST /api/v1/upgrades/{cluster}/stop":             {nil, nil},
-	"POST /api/v1/upgrades/{cluster}/abandon":          {nil, web.UpgradeInfo{}},
-	"POST /api/v1/diagnoses/{cluster}":                 {nil, web.Condition{}},
-	"POST /api/v1/comparisons/{cluster}":               {nil, web.Comparison{}},
-	"GET /api/v1/comparisons":                          {nil, []web.Comparison{}},
-	"GET /api/v1/clusters/{cluster}/commit-plan":       {nil, web.CommitPlan{}},
+	"POST /api/v1/upgrades/{cluster}/abandon":          {nil, api.UpgradeInfo{}},
+	"POST /api/v1/diagnoses/{cluster}":                 {nil, api.Condition{}},
+	"POST /api/v1/comparisons/{cluster}":               {nil, api.Comparison{}},
+	"GET /api/v1/comparisons":                          {nil, []api.Comparison{}},
+	"GET /api/v1/clusters/{cluster}/commit-plan":       {nil, api.CommitPlan{}},
 	"GET /api/v1/pending-keys":                         {nil, pending.Book{}},
-	"GET /api/v1/wipes":                                {nil, []web.WipeInfo{}},
-	"POST /api/v1/wipes/plans":                         {web.WipeRequest{}, web.WipePlan{}},
-	"POST /api/v1/wipes":                               {web.WipeRequest{}, web.WipeInfo{}},
-	"GET /api/v1/restores":                             {nil, []web.RestoreInfo{}},
+	"GET /api/v1/wipes":                                {nil, []api.WipeInfo{}},
+	"POST /api/v1/wipes/plans":                         {api.WipeRequest{}, api.WipePlan{}},
+	"POST /api/v1/wipes":                               {api.WipeRequest{}, api.WipeInfo{}},
+	"GET /api/v1/restores":                             {nil, []api.RestoreInfo{}},
 	"GET /api/v1/machines":                             {nil, []store.Machine{}},
-	"POST /api/v1/inventory/fetch":                     {nil, web.InventoryInfo{}},
+	"POST /api/v1/inventory/fetch":                     {nil, api.InventoryInfo{}},
 	"GET /api/v1/outlets":                              {nil, []store.Outlet{}},
-	"GET /api/v1/restores/pending":                     {nil, web.PendingRestores{}},
-	"POST /api/v1/restores/plans":                      {web.RestoreRequest{}, web.RestorePlan{}},
-	"POST /api/v1/restores":                            {web.RestoreRequest{}, web.RestoreInfo{}},
-	"POST /api/v1/restores/{cluster}/abandon":          {nil, web.RestoreInfo{}},
-	"GET /api/v1/removals":                             {nil, []web.RemovalInfo{}},
-	"POST /api/v1/removals/plans":                      {web.RemovalRequest{}, web.RemovalPlanAnswer{}},
-	"POST /api/v1/removals":                            {web.RemovalRequest{}, web.RemovalInfo{}},
-	"GET /api/v1/statuses":                             {nil, []web.NodeStatus{}},
-	"GET /api/v1/cluster-health":                       {nil, []web.ClusterHealth{}},
-	"GET /api/v1/etcd-backups":                         {nil, []web.BackupStatus{}},
-	"GET /api/v1/clusters/{cluster}/snapshots":         {nil, []web.Snapshot{}},
-	"POST /api/v1/clusters/{cluster}/snapshots":        {nil, web.TakenSnapshot{}},
-	"POST /api/v1/clusters/{cluster}/snapshots/verify": {web.VerifyRequest{}, web.VerifiedSnapshot{}},
+	"GET /api/v1/restores/pending":                     {nil, api.PendingRestores{}},
+	"POST /api/v1/restores/plans":                      {api.RestoreRequest{}, api.RestorePlan{}},
+	"POST /api/v1/restores":                            {api.RestoreRequest{}, api.RestoreInfo{}},
+	"POST /api/v1/restores/{cluster}/abandon":          {nil, api.RestoreInfo{}},
+	"GET /api/v1/removals":                             {nil, []api.RemovalInfo{}},
+	"POST /api/v1/removals/plans":                      {api.RemovalRequest{}, api.RemovalPlanAnswer{}},
+	"POST /api/v1/removals":                            {api.RemovalRequest{}, api.RemovalInfo{}},
+	"GET /api/v1/statuses":                             {nil, []api.NodeStatus{}},
+	"GET /api/v1/cluster-health":                       {nil, []api.ClusterHealth{}},
+	"GET /api/v1/etcd-backups":                         {nil, []api.BackupStatus{}},
+	"GET /api/v1/clusters/{cluster}/snapshots":         {nil, []api.Snapshot{}},
+	"POST /api/v1/clusters/{cluster}/snapshots":        {nil, api.TakenSnapshot{}},
+	"POST /api/v1/clusters/{cluster}/snapshots/verify": {api.VerifyRequest{}, api.VerifiedSnapshot{}},
 
-	"POST /api/v1/clusters/{cluster}/snapshots/without-quorum": {nil, web.TakenSnapshot{}},
+	"POST /api/v1/clusters/{cluster}/snapshots/without-quorum": {nil, api.TakenSnapshot{}},
 
 	"GET /api/v1/unknown":                         {nil, []store.Unknown{}},
-	"GET /api/v1/runs":                            {nil, []web.RunInfo{}},
-	"GET /api/v1/runs/{id}":                       {nil, web.RunInfo{}},
+	"GET /api/v1/runs":                            {nil, []api.RunInfo{}},
+	"GET /api/v1/runs/{id}":                       {nil, api.RunInfo{}},
 	"GET /api/v1/history":                         {nil, []store.Past{}},
-	"GET /api/v1/jobs":                            {nil, []web.Job{}},
+	"GET /api/v1/jobs":                            {nil, []api.Job{}},
 	"POST /api/v1/jobs/{id}/stop":                 {nil, nil},
 	"GET /api/v1/holds":                           {nil, []store.Hold{}},
-	"GET /api/v1/inventory":                       {nil, web.InventoryInfo{}},
-	"GET /api/v1/events":                          {nil, web.Event{}},
+	"GET /api/v1/inventory":                       {nil, api.InventoryInfo{}},
+	"GET /api/v1/events":                          {nil, api.Event{}},
 	"GET /api/v1/backup":                          {nil, nil},
-	"POST /api/v1/plans":                          {web.RunRequest{}, web.PlanAnswer{}},
-	"POST /api/v1/runs":                           {web.RunRequest{}, web.RunInfo{}},
-	"POST /api/v1/logins":                         {web.LoginRequest{}, web.LoginLink{}},
-	"GET /api/v1/conditions":                      {nil, []web.Condition{}},
-	"GET /api/v1/clusters/{cluster}/resumption":   {nil, web.Resumption{}},
-	"POST /api/v1/clusters/{cluster}/abandon":     {web.AbandonRequest{}, web.AbandonedJob{}},
-	"POST /api/v1/clusters/{cluster}/cleanup":     {nil, web.Cleanup{}},
-	"GET /api/v1/suspensions":                     {nil, []web.Suspension{}},
-	"POST /api/v1/clusters/{cluster}/suspend":     {web.SuspendRequest{}, web.Suspension{}},
-	"POST /api/v1/clusters/{cluster}/resume":      {nil, []web.Suspension{}},
+	"POST /api/v1/plans":                          {api.RunRequest{}, api.PlanAnswer{}},
+	"POST /api/v1/runs":                           {api.RunRequest{}, api.RunInfo{}},
+	"POST /api/v1/logins":                         {api.LoginRequest{}, api.LoginLink{}},
+	"GET /api/v1/conditions":                      {nil, []api.Condition{}},
+	"GET /api/v1/clusters/{cluster}/resumption":   {nil, api.Resumption{}},
+	"POST /api/v1/clusters/{cluster}/abandon":     {api.AbandonRequest{}, api.AbandonedJob{}},
+	"POST /api/v1/clusters/{cluster}/cleanup":     {nil, api.Cleanup{}},
+	"GET /api/v1/suspensions":                     {nil, []api.Suspension{}},
+	"POST /api/v1/clusters/{cluster}/suspend":     {api.SuspendRequest{}, api.Suspension{}},
+	"POST /api/v1/clusters/{cluster}/resume":      {nil, []api.Suspension{}},
 	"POST /api/v1/reload":                         {nil, nil},
 	"POST /api/v1/runs/{cluster}/stop":            {nil, nil},
-	"POST /api/v1/nodes/{cluster}/{node}/hold":    {web.HoldRequest{}, store.Hold{}},
+	"POST /api/v1/nodes/{cluster}/{node}/hold":    {api.HoldRequest{}, store.Hold{}},
 	"POST /api/v1/nodes/{cluster}/{node}/release": {nil, nil},
 }
 
@@ -285,7 +286,7 @@ func checkBodies(t *testing.T, d document, name string, r web.RouteInfo, o opera
 	c := answer.Content["application/json"].Schema
 	if lines, ok := answer.Content["application/x-ndjson"]; ok && len(lines.Schema.OneOf) == 2 {
 		c = lines.Schema.OneOf[0]
-		newChecker(t, d).check(name+" ends with", lines.Schema.OneOf[1], reflect.TypeFor[web.StreamEnd]())
+		newChecker(t, d).check(name+" ends with", lines.Schema.OneOf[1], reflect.TypeFor[api.StreamEnd]())
 	}
 	newChecker(t, d).check(name+" gives", c, reflect.TypeOf(types.answer))
 }
@@ -365,7 +366,7 @@ func (c *checker) object(at string, s schema, of reflect.Type) {
 	}
 }
 
-// jsonType is how encoding/json writes a type.
+// JSONType is how encoding/json writes a type.
 func jsonType(of reflect.Type) (name, format string) {
 	switch {
 	case of == reflect.TypeFor[time.Time]():
@@ -384,7 +385,7 @@ func TestTheDocumentHasTheErrorsAndNothingThatIsNotUsed(t *testing.T) {
 	t.Parallel()
 	d := served(t)
 	shape := d.Components.Responses["Error"].Content["application/json"].Schema
-	newChecker(t, d).check("an error", shape, reflect.TypeFor[web.Error]())
+	newChecker(t, d).check("an error", shape, reflect.TypeFor[api.Error]())
 	codes := web.Codes()
 	want := make([]string, 0, len(codes))
 	for _, code := range codes {

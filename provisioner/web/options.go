@@ -7,8 +7,9 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/netip"
 	"time"
+
+	"github.com/talos-provision/provision/provisioner/api/transport"
 )
 
 // Options say where the API is served and who may use it. Socket, Listen or both are required.
@@ -126,14 +127,5 @@ func isLoopback(address string) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("the address %q: %w; use host:port, such as 127.0.0.1:9090", address, err)
 	}
-	return isLoopbackHost(host), nil
-}
-
-// isLoopbackHost accepts addresses and localhost. Any other name can have any address.
-func isLoopbackHost(host string) bool {
-	if host == "localhost" {
-		return true
-	}
-	ip, err := netip.ParseAddr(host)
-	return err == nil && ip.Unmap().IsLoopback()
+	return transport.IsLoopbackHost(host), nil
 }

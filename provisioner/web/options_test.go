@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -65,26 +66,26 @@ func TestAClientSendsATokenNowhereInClear(t *testing.T) {
 	tokens := file(t, adminToken)
 	for _, test := range []struct {
 		name string
-		e    web.Endpoint
+		e    client.Endpoint
 		says string // "" when it is allowed
 	}{
-		{"nowhere", web.Endpoint{}, "socket or its URL"},
-		{"both", web.Endpoint{Socket: "/s", URL: "https://h:1"}, "socket or its URL"},
-		{"in clear", web.Endpoint{URL: "http://192.0.2.1:9090", TokenFile: tokens}, "use https"},
-		{"in clear to a name", web.Endpoint{URL: "http://localhost.example:9090"}, "use https"},
-		{"a password in the URL", web.Endpoint{URL: "https://bob:hunter2@h:1"}, "a token file"},
-		{"a URL that is none", web.Endpoint{URL: "https://bob:hunter2@%zz"}, "use https://host:port"},
-		{"another scheme", web.Endpoint{URL: "ftp://h:1"}, "neither https nor http"},
-		{"a path", web.Endpoint{URL: "https://h:1/api"}, "more than host and port"},
-		{"half a certificate", web.Endpoint{URL: "https://h:1", CertFile: tokens}, "both or neither"},
-		{"a long path", web.Endpoint{Socket: "/" + strings.Repeat("x", 107)}, "shorter path"},
-		{"no such token", web.Endpoint{URL: "https://h:1", TokenFile: "/nowhere/token"}, "no such file"},
-		{"https", web.Endpoint{URL: "https://h:1", TokenFile: tokens}, ""},
-		{"loopback", web.Endpoint{URL: "http://[::1]:1", TokenFile: tokens}, ""},
+		{"nowhere", client.Endpoint{}, "socket or its URL"},
+		{"both", client.Endpoint{Socket: "/s", URL: "https://h:1"}, "socket or its URL"},
+		{"in clear", client.Endpoint{URL: "http://192.0.2.1:9090", TokenFile: tokens}, "use https"},
+		{"in clear to a name", client.Endpoint{URL: "http://localhost.example:9090"}, "use https"},
+		{"a password in the URL", client.Endpoint{URL: "https://bob:hunter2@h:1"}, "a token file"},
+		{"a URL that is none", client.Endpoint{URL: "https://bob:hunter2@%zz"}, "use https://host:port"},
+		{"another scheme", client.Endpoint{URL: "ftp://h:1"}, "neither https nor http"},
+		{"a path", client.Endpoint{URL: "https://h:1/api"}, "more than host and port"},
+		{"half a certificate", client.Endpoint{URL: "https://h:1", CertFile: tokens}, "both or neither"},
+		{"a long path", client.Endpoint{Socket: "/" + strings.Repeat("x", 107)}, "shorter path"},
+		{"no such token", client.Endpoint{URL: "https://h:1", TokenFile: "/nowhere/token"}, "no such file"},
+		{"https", client.Endpoint{URL: "https://h:1", TokenFile: tokens}, ""},
+		{"loopback", client.Endpoint{URL: "http://[::1]:1", TokenFile: tokens}, ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			_, err := web.NewClient(test.e)
+			_, err := client.New(test.e)
 			switch {
 			case test.says == "" && err != nil:
 				t.Errorf("refused: %v", err)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // pagePolicy allows the dashboard's pages to load their own files only, and no inline scripts.
@@ -81,11 +82,11 @@ func (s *Server) admitPage(w http.ResponseWriter, c *call, control *http.Respons
 	case http.MethodPost:
 	default:
 		w.Header().Set("Allow", "GET, HEAD, POST")
-		return &Error{Code: CodeMethod, Message: "a page does not support " + wording.Clip(c.Method, maxQuoted), Hint: "use GET or POST"}
+		return &api.Error{Code: api.CodeMethod, Message: "a page does not support " + wording.Clip(c.Method, maxQuoted), Hint: "use GET or POST"}
 	}
 	// A browser sends cookies and certificates even if the page of another site sends the form.
 	if err := http.NewCrossOriginProtection().Check(c.Request); err != nil {
-		return &Error{Code: CodeForbidden, Message: err.Error(), Hint: "use the dashboard's own page", cause: err}
+		return &api.Error{Code: api.CodeForbidden, Message: err.Error(), Hint: "use the dashboard's own page", Cause: err}
 	}
 	s.setBodyDeadline(c, control)
 	c.Body = http.MaxBytesReader(w, c.Body, maxBody)
@@ -132,7 +133,7 @@ func (s *Server) failPage(w *response, _ *call, err error) {
 // or the server's address if the request came through the socket.
 func (s *Server) dashboardURL(r *http.Request) (string, error) {
 	if s.opts.Dashboard == nil {
-		return "", Unavailable(errors.New("this daemon has no dashboard"), "it may be a single run: start `provision serve`")
+		return "", api.Unavailable(errors.New("this daemon has no dashboard"), "it may be a single run: start `provision serve`")
 	}
 	scheme := "http"
 	if s.opts.CertFile != "" {
@@ -143,7 +144,7 @@ func (s *Server) dashboardURL(r *http.Request) (string, error) {
 	}
 	address := s.Addr()
 	if address == nil {
-		return "", Unavailable(errors.New("the dashboard has no address, because the daemon only serves its socket"), "give admin.listen a free address, such as 127.0.0.1:9090, and restart the daemon")
+		return "", api.Unavailable(errors.New("the dashboard has no address, because the daemon only serves its socket"), "give admin.listen a free address, such as 127.0.0.1:9090, and restart the daemon")
 	}
 	_, port, err := net.SplitHostPort(address.String())
 	if err != nil {

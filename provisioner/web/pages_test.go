@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -41,8 +43,8 @@ func TestAForeignPageCannotActThroughTheBrowser(t *testing.T) {
 			{"/hold", []string{"Origin", "null"}, 403},
 			{"/login", []string{"Sec-Fetch-Site", "cross-site"}, 403},
 			{"/logout", []string{"Sec-Fetch-Site", "cross-site"}, 403},
-			{web.Prefix + "/runs/prod/stop", []string{"Sec-Fetch-Site", "cross-site", "Content-Type", "application/json"}, 403},
-			{web.Prefix + "/runs/prod/stop", []string{"Sec-Fetch-Site", "same-site", "Content-Type", "application/json"}, 403},
+			{api.Prefix + "/runs/prod/stop", []string{"Sec-Fetch-Site", "cross-site", "Content-Type", "application/json"}, 403},
+			{api.Prefix + "/runs/prod/stop", []string{"Sec-Fetch-Site", "same-site", "Content-Type", "application/json"}, 403},
 		} {
 			if got := b.ask("POST", test.path, "", test.headers...); got.status != test.status || (got.page.Path != "") != (test.status == 200) {
 				t.Errorf("%s: a post to %s with %v is answered %d; want %d", name, test.path, test.headers, got.status, test.status)
@@ -106,7 +108,7 @@ func TestAnAddressThatNobodyAskedForIsDoneWithout(t *testing.T) {
 	if r.server.Addr() != nil || !strings.Contains(log.String(), "address already in use") {
 		t.Errorf("it listens at %v; the log is\n%s", r.server.Addr(), log)
 	}
-	if _, err := client(t, web.Endpoint{Socket: r.opts.Socket}).Runs(t.Context()); err != nil {
+	if _, err := clientOf(t, client.Endpoint{Socket: r.opts.Socket}).Runs(t.Context()); err != nil {
 		t.Errorf("the socket answers %v", err)
 	}
 	for _, o := range []web.Options{

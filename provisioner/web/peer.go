@@ -3,8 +3,6 @@ package web
 import (
 	"context"
 	"crypto/tls"
-	"errors"
-	"fmt"
 	"net"
 	"os"
 	"os/user"
@@ -13,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/talos-provision/provision/internal/system/platform"
+	"github.com/talos-provision/provision/provisioner/api/transport"
 )
 
 // peer is what a connection itself says about its other end.
@@ -37,30 +35,13 @@ func (s *Server) withPeer(ctx context.Context, c net.Conn) context.Context {
 	}
 	p := peer{loopback: s.loopback}
 	if socket, ok := c.(*net.UnixConn); ok {
-		uid, err := peerUID(socket)
+		uid, err := transport.PeerUID(socket)
 		if err != nil {
 			uid = -1 // nobody has it
 		}
 		p = peer{socket: true, uid: uid}
 	}
 	return context.WithValue(ctx, peerKey{}, p)
-}
-
-// peerUID asks the kernel which user opened a connection.
-func peerUID(c *net.UnixConn) (int, error) {
-	raw, err := c.SyscallConn()
-	if err != nil {
-		return 0, fmt.Errorf("identify the socket peer: %w", err)
-	}
-	var (
-		uid     int
-		errPeer error
-	)
-	err = raw.Control(func(fd uintptr) { uid, errPeer = platform.PeerUID(int(fd)) })
-	if err != nil || errPeer != nil {
-		return 0, fmt.Errorf("identify the socket peer: %w", errors.Join(err, errPeer))
-	}
-	return uid, nil
 }
 
 // socketUsers returns the names of the users who may use the socket: root and the daemon's own.

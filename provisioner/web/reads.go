@@ -6,9 +6,12 @@ import (
 	"io"
 	"net/http"
 	"slices"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
-func (s *Server) detail(c *call) (NodeDetail, error) {
+func (s *Server) detail(c *call) (api.NodeDetail, error) {
 	d, err := s.control.Detail(c.Context(), c.PathValue("cluster"), c.PathValue("node"))
 	d.Events = orEmpty(d.Events)
 	return d, err
@@ -18,28 +21,28 @@ func (s *Server) kernelLog(c *call) ([]string, error) {
 	return s.control.KernelLog(c.Context(), c.PathValue("cluster"), c.PathValue("node"))
 }
 
-func (s *Server) runs(c *call) ([]RunInfo, error) {
+func (s *Server) runs(c *call) ([]api.RunInfo, error) {
 	runs, err := s.control.Runs(c.Context())
 	runs = slices.Clone(runs) // the Controller may keep the original
 	for i := range runs {
-		runs[i] = runs[i].withLists()
+		runs[i] = withLists(runs[i])
 	}
 	return runs, err
 }
 
-func (s *Server) run(c *call) (RunInfo, error) {
+func (s *Server) run(c *call) (api.RunInfo, error) {
 	runs, err := s.runs(c)
 	if err != nil {
-		return RunInfo{}, err
+		return api.RunInfo{}, err
 	}
-	i := slices.IndexFunc(runs, func(r RunInfo) bool { return r.ID == c.PathValue("id") })
+	i := slices.IndexFunc(runs, func(r api.RunInfo) bool { return r.ID == c.PathValue("id") })
 	if i < 0 {
-		return RunInfo{}, NotFound("there is no job %q; see the list of jobs", c.PathValue("id"))
+		return api.RunInfo{}, api.NotFound("there is no job %q; see the list of jobs", c.PathValue("id"))
 	}
 	return runs[i], nil
 }
 
-func (s *Server) upgrades(c *call) ([]UpgradeInfo, error) {
+func (s *Server) upgrades(c *call) ([]api.UpgradeInfo, error) {
 	all, err := s.control.Upgrades(c.Context())
 	for i := range all {
 		all[i].Nodes = orEmpty(all[i].Nodes)
@@ -56,7 +59,7 @@ func orEmpty[T any](values []T) []T {
 }
 
 // withLists returns the run with empty lists in place of nil.
-func (r RunInfo) withLists() RunInfo {
+func withLists(r api.RunInfo) api.RunInfo {
 	if r.Summary == nil {
 		return r
 	}
@@ -69,9 +72,9 @@ func (r RunInfo) withLists() RunInfo {
 
 // health makes the handler of a health check. It answers 503 unless all checks are good. Only
 // callers who may read the API see the checks.
-func health(good func(Check) bool) handler {
+func health(good func(api.Check) bool) handler {
 	return writes(func(s *Server, w *response, c *call) error {
-		h := Health{OK: true, Checks: []Check{}}
+		h := api.Health{OK: true, Checks: []api.Check{}}
 		for _, check := range s.control.Health(c.Context()) {
 			h.OK = h.OK && good(check)
 			if c.caller.role >= roleRead {
@@ -83,7 +86,7 @@ func health(good func(Check) bool) handler {
 			status = http.StatusServiceUnavailable
 		}
 		return writeJSON(w, status, h)
-	}, jsonOf[Health]())
+	}, jsonOf[api.Health]())
 }
 
 // backup sends a copy of the state. If it fails on the way, the connection is closed before the end.
@@ -118,4 +121,24 @@ func (c contextWriter) Write(b []byte) (int, error) {
 		return 0, err
 	}
 	return c.w.Write(b)
+}
+
+func (s *Server) planCommit(c *call) (api.CommitPlan, error) {
+	plan, err := s.control.PlanCommit(c.Context(), c.PathValue("cluster"), c.URL.Query().Get("commit"))
+	plan.Rollouts = orEmpty(plan.Rollouts)
+	return plan, err
+}
+
+func (s *Server) compare(c *call) (api.Comparison, error) {
+	comparison, err := s.control.Compare(c.Context(), c.PathValue("cluster"))
+	comparison.Rollouts = orEmpty(comparison.Rollouts)
+	return comparison, err
+}
+
+func (s *Server) diagnose(c *call) (api.Condition, error) {
+	return s.control.Diagnose(c.Context(), c.PathValue("cluster"))
+}
+
+func (s *Server) hardware(c *call) (bmc.Parts, error) {
+	return s.control.Hardware(c.Context(), c.PathValue("cluster"), c.PathValue("node"))
 }

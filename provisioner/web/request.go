@@ -16,13 +16,13 @@ import (
 	"unicode/utf8"
 
 	"github.com/talos-provision/provision/internal/wording"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // request is the body of a call: a struct of plain values.
 type request interface {
-	// check returns an error for values that cannot be meant.
-	check() error
+	// Check returns an error for values that cannot be meant.
+	Check() error
 }
 
 // readRequest reads and checks a body.
@@ -31,14 +31,14 @@ func readRequest[T request](body []byte) (r T, err error) {
 		return r, err
 	}
 	for name, value := range fieldsOf(r) {
-		if value.Type() == reflect.TypeFor[Identities]() { // a key file has lines, and must not be quoted (I9)
+		if value.Type() == reflect.TypeFor[api.Identities]() { // a key file has lines, and must not be quoted (I9)
 			continue
 		}
 		if text := value.String(); value.Kind() == reflect.String && (!utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl)) {
-			return r, Invalid(fmt.Errorf("%s: %q contains a control character", name, wording.Clip(text, maxQuoted)), "write it on one line")
+			return r, api.Invalid(fmt.Errorf("%s: %q contains a control character", name, wording.Clip(text, maxQuoted)), "write it on one line")
 		}
 	}
-	return r, r.check()
+	return r, r.Check()
 }
 
 // decode reads one JSON document. It refuses unknown fields, because a daemon must not ignore what a
@@ -47,10 +47,10 @@ func decode(body []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
-		return Invalid(fmt.Errorf("read the request: %w", err), "see "+Prefix+"/openapi.json; client and daemon versions may differ")
+		return api.Invalid(fmt.Errorf("read the request: %w", err), "see "+api.Prefix+"/openapi.json; client and daemon versions may differ")
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return Invalid(errors.New("read the request: there is more than one document"), "send one")
+		return api.Invalid(errors.New("read the request: there is more than one document"), "send one")
 	}
 	return nil
 }
@@ -76,52 +76,6 @@ func fieldsOf(of any) iter.Seq2[string, reflect.Value] {
 	}
 }
 
-func (r RunRequest) check() error {
-	if r.Cluster == "" {
-		return errNoCluster()
-	}
-	if _, err := install.ParseGoal(r.Until); err != nil {
-		return Invalid(fmt.Errorf("until: %w", err), "")
-	}
-	return nil
-}
-
-func (r UpgradeRequest) check() error {
-	if r.Cluster == "" {
-		return errNoCluster()
-	}
-	return nil
-}
-
-func errNoCluster() error {
-	return Invalid(errors.New("the request names no cluster"), "specify --cluster")
-}
-
-func (r RemovalRequest) check() error {
-	if r.Cluster == "" || r.Node == "" {
-		return Invalid(errors.New("the request must name a cluster and a node"), "specify NODE and --cluster")
-	}
-	return nil
-}
-
-// maxReason is the maximum length of a hold's reason.
-const maxReason = 1000
-
-func (r holdRequest) check() error {
-	reason := strings.TrimSpace(r.Reason)
-	if reason == "" {
-		return Invalid(errors.New("a hold needs a reason"), "specify --reason, so that others know why the node is on hold")
-	}
-	return checkReason(reason)
-}
-
-func checkReason(reason string) error {
-	if utf8.RuneCountInString(reason) > maxReason {
-		return Invalid(fmt.Errorf("the reason has more than %d characters", maxReason), "shorten it")
-	}
-	return nil
-}
-
 // eventQuery says which events a stream contains.
 type eventQuery struct {
 	after        uint64
@@ -141,12 +95,12 @@ func readEventQuery(query url.Values, header http.Header) (eventQuery, error) {
 	var err error
 	if after != "" {
 		if q.after, err = strconv.ParseUint(after, 10, 64); err != nil {
-			return eventQuery{}, Invalid(fmt.Errorf("after: %q is not a valid event number", after), "use the seq of the last event that you have, or 0 for all events")
+			return eventQuery{}, api.Invalid(fmt.Errorf("after: %q is not a valid event number", after), "use the seq of the last event that you have, or 0 for all events")
 		}
 	}
 	if follow := query.Get("follow"); follow != "" {
 		if q.follow, err = strconv.ParseBool(follow); err != nil {
-			return eventQuery{}, Invalid(fmt.Errorf("follow: %q is neither true nor false", follow), "")
+			return eventQuery{}, api.Invalid(fmt.Errorf("follow: %q is neither true nor false", follow), "")
 		}
 	}
 	return q, nil

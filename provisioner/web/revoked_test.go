@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -45,7 +46,7 @@ func TestWhatATokenLetInEndsWithIt(t *testing.T) {
 	old, reader := browse(t, r, nil), browse(t, r, nil)
 	old.login(adminToken, "/")
 	reader.login(readToken, "/")
-	const events = web.Prefix + "/events?follow=true"
+	const events = api.Prefix + "/events?follow=true"
 	ends := map[string]<-chan string{
 		"page": old.live("/live"), "API by cookie": old.live(events), "API by token": browse(t, r, nil).live(events, "Authorization", "Bearer "+adminToken),
 	}

@@ -1,3 +1,12 @@
+// Package web serves the daemon's API and its dashboard over HTTP.
+//
+// The API is served at a unix socket, which only its owner can use and which needs no token, and over
+// TCP. TCP needs a token or a client certificate, and TLS unless it is on loopback. All paths begin
+// with api.Prefix, except /healthz, /readyz and /metrics.
+//
+// The table of all calls is in routes.go. Every request for the API or the dashboard comes through
+// Server.respond in call.go, and access.go finds out who sent it. The pages themselves are in package
+// dashboard.
 package web
 
 import (
@@ -15,12 +24,14 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
+
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // Server serves the API. Call New, Listen and Run, in this order. To give up after Listen, call
 // Close instead of Run.
 type Server struct {
-	control     Controller
+	control     api.Controller
 	opts        Options
 	http        *http.Server
 	loopback    bool // TCP is served on loopback
@@ -44,7 +55,7 @@ type Server struct {
 
 // New checks the options and reads their files. It returns an error for options that would let
 // strangers in. It does not listen yet.
-func New(c Controller, o Options) (*Server, error) {
+func New(c api.Controller, o Options) (*Server, error) {
 	o = o.withDefaults()
 	if err := o.check(); err != nil {
 		return nil, fmt.Errorf("set up the admin API: %w", err)

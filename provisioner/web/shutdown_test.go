@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -13,10 +15,10 @@ func TestTheEndLetsCallsFinishAndEndsStreams(t *testing.T) {
 	daemon := recorded(1)
 	daemon.block = make(chan struct{})
 	r := serve(t, daemon, web.Options{Socket: socket(t)})
-	c := client(t, web.Endpoint{Socket: r.opts.Socket})
+	c := clientOf(t, client.Endpoint{Socket: r.opts.Socket})
 	planned := make(chan error, 1)
 	go func() {
-		_, err := c.Plan(t.Context(), web.RunRequest{Cluster: "prod"})
+		_, err := c.Plan(t.Context(), api.RunRequest{Cluster: "prod"})
 		planned <- err
 	}()
 	stream := make(chan string, 1)
@@ -48,16 +50,16 @@ func TestTheEndComesThoughACallHangs(t *testing.T) {
 	daemon.block = make(chan struct{})
 	r := serve(t, daemon, web.Options{Socket: socket(t), Grace: 50 * time.Millisecond})
 	planned := make(chan error, 1)
-	c := client(t, web.Endpoint{Socket: r.opts.Socket})
+	c := clientOf(t, client.Endpoint{Socket: r.opts.Socket})
 	go func() {
-		_, err := c.Plan(t.Context(), web.RunRequest{Cluster: "prod"})
+		_, err := c.Plan(t.Context(), api.RunRequest{Cluster: "prod"})
 		planned <- err
 	}()
 	until(t, "the plan to be under way", func() bool { return daemon.planning.Load() == 1 })
 	if err := r.end(); err != nil {
 		t.Error(err)
 	}
-	if err := <-planned; !errors.Is(err, web.ErrUnreachable) {
+	if err := <-planned; !errors.Is(err, api.ErrUnreachable) {
 		t.Errorf("the call that was cut off ends with %v; want ErrUnreachable", err)
 	}
 	until(t, "the daemon to hear of it", func() bool { return daemon.planning.Load() == 0 })
@@ -68,8 +70,8 @@ func TestACallThatTakesTooLongIsEnded(t *testing.T) {
 	daemon := newFake()
 	daemon.block = make(chan struct{})
 	r := serve(t, daemon, web.Options{Socket: socket(t), PlanTimeout: 20 * time.Millisecond})
-	_, err := client(t, web.Endpoint{Socket: r.opts.Socket}).Plan(t.Context(), web.RunRequest{Cluster: "prod"})
-	if !errors.Is(err, &web.Error{Code: web.CodeTimeout}) {
+	_, err := clientOf(t, client.Endpoint{Socket: r.opts.Socket}).Plan(t.Context(), api.RunRequest{Cluster: "prod"})
+	if !errors.Is(err, &api.Error{Code: api.CodeTimeout}) {
 		t.Errorf("the error is %v; want a timeout", err)
 	}
 }
@@ -80,7 +82,7 @@ func TestAPlanMayTakeLongerThanItsBody(t *testing.T) {
 	daemon.block = make(chan struct{})
 	r := serve(t, daemon, web.Options{Socket: socket(t), RequestTimeout: 3 * time.Second})
 	time.AfterFunc(4*time.Second, func() { close(daemon.block) }) // the deadline for the body has passed by then
-	if _, err := client(t, web.Endpoint{Socket: r.opts.Socket}).Plan(t.Context(), web.RunRequest{Cluster: "prod"}); err != nil {
+	if _, err := clientOf(t, client.Endpoint{Socket: r.opts.Socket}).Plan(t.Context(), api.RunRequest{Cluster: "prod"}); err != nil {
 		t.Errorf("a plan that takes its time ends with %v", err)
 	}
 }

@@ -11,26 +11,17 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/talos-provision/provision/provisioner/api/transport"
 )
 
-const (
-	// maxSocketPath is the limit of Linux: 108 bytes with the NUL at the end.
-	maxSocketPath = 107
-	// probeTimeout is how long a daemon may take to accept a connection on an existing socket.
-	probeTimeout = time.Second
-)
-
-func checkSocketPath(path string) error {
-	if len(path) <= maxSocketPath {
-		return nil
-	}
-	return fmt.Errorf("the socket path %s has %d bytes, and the maximum is %d: use a state directory with a shorter path", path, len(path), maxSocketPath)
-}
+// probeTimeout is how long a daemon may take to accept a connection on an existing socket.
+const probeTimeout = time.Second
 
 // listenSocket opens a socket that only its owner can use. It replaces the socket of a killed
 // daemon, but not one that a daemon still uses, and no other file.
 func listenSocket(ctx context.Context, path string) (net.Listener, error) {
-	if err := checkSocketPath(path); err != nil {
+	if err := transport.CheckSocketPath(path); err != nil {
 		return nil, err
 	}
 	folder := filepath.Dir(path)

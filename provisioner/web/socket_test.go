@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -71,7 +72,7 @@ func TestTheSocketOfAKilledDaemonIsTakenOver(t *testing.T) {
 	if err := server.Listen(t.Context()); err == nil || !strings.Contains(err.Error(), "already listening") {
 		t.Fatalf("beside a living daemon: %v; want an error that says so", err)
 	}
-	c := client(t, web.Endpoint{Socket: path})
+	c := clientOf(t, client.Endpoint{Socket: path})
 	if !c.Available(t.Context()) {
 		t.Fatal("the living daemon lost its socket")
 	}

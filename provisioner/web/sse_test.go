@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -84,12 +86,12 @@ func TestHeartbeatsKeepASilentStreamOpen(t *testing.T) {
 	t.Parallel()
 	daemon := recorded(1)
 	r := serve(t, daemon, web.Options{Socket: socket(t), Heartbeat: 5 * time.Millisecond})
-	c := client(t, web.Endpoint{Socket: r.opts.Socket})
-	c.MakeHasty(3 * time.Second)
+	c := clientOf(t, client.Endpoint{Socket: r.opts.Socket})
+	web.MakeHasty(c, 3*time.Second)
 	time.AfterFunc(4*time.Second, func() { daemon.record(anEvent(2)) }) // after silence would be given up
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	got, err := collect(ctx, c, web.StreamOptions{Follow: true}, 2)
+	got, err := collect(ctx, c, api.StreamOptions{Follow: true}, 2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,14 +106,14 @@ func TestADaemonThatFallsSilentIsGivenUp(t *testing.T) {
 	daemon := recorded(1)
 	// It shows no life within the client's patience, so the client comes back again and again.
 	r := serve(t, daemon, web.Options{Socket: socket(t), Heartbeat: time.Hour})
-	c := client(t, web.Endpoint{Socket: r.opts.Socket})
-	c.MakeHasty(300 * time.Millisecond) // a busy machine may need that long for the first answer
+	c := clientOf(t, client.Endpoint{Socket: r.opts.Socket})
+	web.MakeHasty(c, 300*time.Millisecond) // a busy machine may need that long for the first answer
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	ended := make(chan error, 1)
-	var got []web.Event
+	var got []api.Event
 	go func() {
-		ended <- c.StreamEvents(ctx, web.StreamOptions{Follow: true}, func(e web.Event) error {
+		ended <- c.StreamEvents(ctx, api.StreamOptions{Follow: true}, func(e api.Event) error {
 			got = append(got, e)
 			if e.Seq == 2 {
 				cancel()

@@ -9,30 +9,14 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // maxStreams is the default of Options.MaxStreams.
 const maxStreams = 64
 
-// streamEnd is the last line of a stream. If it is missing, the connection was cut.
-type streamEnd struct {
-	// End is complete if everything was sent, stopping if the daemon is stopping, or failed.
-	End   string `json:"end"`
-	Error *Error `json:"error,omitempty"`
-}
-
-const (
-	endComplete = "complete"
-	endStopping = "stopping"
-	endFailed   = "failed"
-)
-
-// The media types of a stream.
-const (
-	linesType = "application/x-ndjson"
-	sseType   = "text/event-stream"
-)
+const sseType = "text/event-stream"
 
 // enterStream counts a stream. It returns an error if there are too many already.
 func (s *Server) enterStream() (leave func(), err error) {
@@ -40,7 +24,7 @@ func (s *Server) enterStream() (leave func(), err error) {
 	case s.streams <- struct{}{}:
 		return func() { <-s.streams }, nil
 	default:
-		return nil, &Error{Code: CodeTooMany, Message: fmt.Sprintf("%d streams are already open", cap(s.streams)), Hint: "close one of them, or wait"}
+		return nil, &api.Error{Code: api.CodeTooMany, Message: fmt.Sprintf("%d streams are already open", cap(s.streams)), Hint: "close one of them, or wait"}
 	}
 }
 
@@ -55,7 +39,7 @@ func (s *Server) events(w *response, c *call) error {
 		return err
 	}
 	defer leave()
-	media := linesType
+	media := api.LinesType
 	if q.sse {
 		media = sseType
 	}
@@ -73,8 +57,8 @@ func (s *Server) events(w *response, c *call) error {
 	w.patience = s.opts.StreamTimeout
 	end, err := s.copyEvents(ctx, w, q.sse, found)
 	if c.caller.lifetime.ended() {
-		end, err = streamEnd{End: endFailed, Error: &Error{
-			Code: CodeUnauthorized, Message: "the token, certificate or session is no longer valid", Hint: "use the daemon's new token, or sign in again",
+		end, err = api.StreamEnd{End: api.EndFailed, Error: &api.Error{
+			Code: api.CodeUnauthorized, Message: "the token, certificate or session is no longer valid", Hint: "use the daemon's new token, or sign in again",
 		}}, nil
 	}
 	if err != nil {
@@ -89,20 +73,20 @@ func (s *Server) events(w *response, c *call) error {
 // eventSearch finds events while others are being written. Then a search without results does not
 // delay the heartbeats, and a slow reader slows the search down.
 type eventSearch struct {
-	events chan Event
+	events chan api.Event
 	err    error // valid after events is closed
 }
 
 func (s *Server) search(ctx context.Context, q eventQuery) *eventSearch {
-	found := &eventSearch{events: make(chan Event, 64)}
+	found := &eventSearch{events: make(chan api.Event, 64)}
 	go func() {
 		defer close(found.events)
 		found.err = s.control.Events(ctx, q.after, q.follow, func(seq uint64, e store.Event) error {
-			if !(StreamOptions{Cluster: q.cluster, Run: q.run}).Contains(e) {
+			if !(api.StreamOptions{Cluster: q.cluster, Run: q.run}).Contains(e) {
 				return ctx.Err()
 			}
 			select {
-			case found.events <- Event{Seq: seq, Event: e}:
+			case found.events <- api.Event{Seq: seq, Event: e}:
 				return nil
 			case <-ctx.Done():
 				return ctx.Err()
@@ -113,8 +97,8 @@ func (s *Server) search(ctx context.Context, q eventQuery) *eventSearch {
 }
 
 // copyEvents writes events as they are found, and flushes when no more are waiting. An error means
-// that the reader is gone. All other reasons for the end are in the streamEnd.
-func (s *Server) copyEvents(ctx context.Context, w *response, sse bool, found *eventSearch) (streamEnd, error) {
+// that the reader is gone. All other reasons for the end are in the StreamEnd.
+func (s *Server) copyEvents(ctx context.Context, w *response, sse bool, found *eventSearch) (api.StreamEnd, error) {
 	signOfLife := "\n"
 	if sse {
 		signOfLife = ": alive\n\n"
@@ -122,34 +106,34 @@ func (s *Server) copyEvents(ctx context.Context, w *response, sse bool, found *e
 	heartbeat := time.NewTicker(s.opts.Heartbeat)
 	defer heartbeat.Stop()
 	if err := w.FlushError(); err != nil { // tells the reader at once that the stream is open
-		return streamEnd{}, err
+		return api.StreamEnd{}, err
 	}
 	for {
 		select {
 		case e, more := <-found.events:
 			if !more && found.err != nil {
-				return streamEnd{End: endFailed, Error: asError(found.err)}, nil
+				return api.StreamEnd{End: api.EndFailed, Error: asError(found.err)}, nil
 			}
 			if !more {
-				return streamEnd{End: endComplete}, nil
+				return api.StreamEnd{End: api.EndComplete}, nil
 			}
 			if err := writeDocument(w, sse, "id: "+strconv.FormatUint(e.Seq, 10), e); err != nil {
-				return streamEnd{}, err
+				return api.StreamEnd{}, err
 			}
 			if len(found.events) > 0 {
 				continue
 			}
 		case <-heartbeat.C:
 			if _, err := io.WriteString(w, signOfLife); err != nil {
-				return streamEnd{}, err
+				return api.StreamEnd{}, err
 			}
 		case <-s.lifetime.ctx.Done():
-			return streamEnd{End: endStopping}, nil
+			return api.StreamEnd{End: api.EndStopping}, nil
 		case <-ctx.Done():
-			return streamEnd{}, ctx.Err()
+			return api.StreamEnd{}, ctx.Err()
 		}
 		if err := w.FlushError(); err != nil {
-			return streamEnd{}, err
+			return api.StreamEnd{}, err
 		}
 	}
 }

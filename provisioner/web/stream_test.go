@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -25,10 +27,10 @@ func anEvent(i int) store.Event {
 }
 
 // collect reads the given number of events, or the whole stream if number is 0.
-func collect(ctx context.Context, c *web.Client, o web.StreamOptions, number int) ([]web.Event, error) {
+func collect(ctx context.Context, c *client.Client, o api.StreamOptions, number int) ([]api.Event, error) {
 	errEnough := errors.New("enough")
-	var got []web.Event
-	err := c.StreamEvents(ctx, o, func(e web.Event) error {
+	var got []api.Event
+	err := c.StreamEvents(ctx, o, func(e api.Event) error {
 		if got = append(got, e); len(got) == number {
 			return errEnough
 		}
@@ -41,7 +43,7 @@ func collect(ctx context.Context, c *web.Client, o web.StreamOptions, number int
 }
 
 // are checks that the events have the wanted numbers and are unchanged.
-func are(t *testing.T, got []web.Event, want []uint64) {
+func are(t *testing.T, got []api.Event, want []uint64) {
 	t.Helper()
 	if len(got) != len(want) {
 		t.Fatalf("%d events; want %d", len(got), len(want))
@@ -75,17 +77,17 @@ func recorded(to int) *fake {
 func TestTheEventsThatAreAskedFor(t *testing.T) {
 	t.Parallel()
 	r := serve(t, recorded(1000), web.Options{Socket: socket(t)})
-	c := client(t, web.Endpoint{Socket: r.opts.Socket})
+	c := clientOf(t, client.Endpoint{Socket: r.opts.Socket})
 	for _, test := range []struct {
 		name string
-		o    web.StreamOptions
+		o    api.StreamOptions
 		want []uint64
 	}{
-		{"all", web.StreamOptions{}, numbers(1, 1000, nil)},
-		{"after one", web.StreamOptions{After: 990}, numbers(991, 1000, nil)},
-		{"after the last", web.StreamOptions{After: 1000}, nil},
-		{"of a cluster", web.StreamOptions{After: 3, Cluster: "prod"}, numbers(4, 1000, func(e store.Event) bool { return e.Cluster == "prod" })},
-		{"of a job of a cluster", web.StreamOptions{Cluster: "lab", Run: "run-1"}, numbers(1, 1000, func(e store.Event) bool { return e.Cluster == "lab" && e.Run == "run-1" })},
+		{"all", api.StreamOptions{}, numbers(1, 1000, nil)},
+		{"after one", api.StreamOptions{After: 990}, numbers(991, 1000, nil)},
+		{"after the last", api.StreamOptions{After: 1000}, nil},
+		{"of a cluster", api.StreamOptions{After: 3, Cluster: "prod"}, numbers(4, 1000, func(e store.Event) bool { return e.Cluster == "prod" })},
+		{"of a job of a cluster", api.StreamOptions{Cluster: "lab", Run: "run-1"}, numbers(1, 1000, func(e store.Event) bool { return e.Cluster == "lab" && e.Run == "run-1" })},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
@@ -102,12 +104,12 @@ func TestNewEventsComeAsTheyHappen(t *testing.T) {
 	t.Parallel()
 	daemon := recorded(3)
 	r := serve(t, daemon, web.Options{Socket: socket(t)})
-	c := client(t, web.Endpoint{Socket: r.opts.Socket})
+	c := clientOf(t, client.Endpoint{Socket: r.opts.Socket})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	next := uint64(0)
 	// Each event is recorded only after the previous one has arrived, which shows that no event waits for the next.
-	err := c.StreamEvents(ctx, web.StreamOptions{Follow: true}, func(e web.Event) error {
+	err := c.StreamEvents(ctx, api.StreamOptions{Follow: true}, func(e api.Event) error {
 		if next++; e.Seq != next {
 			return fmt.Errorf("event %d comes; want %d", e.Seq, next)
 		}
@@ -131,7 +133,7 @@ func TestAStreamThatIsCutGoesOnWithoutLossOrRepetition(t *testing.T) {
 	tokens := file(t, adminToken)
 	r := serve(t, daemon, web.Options{Listen: "127.0.0.1:0", TokenFile: tokens})
 	proxy := newCutter(t, r.server.Addr().String(), 40)
-	c := client(t, web.Endpoint{URL: "http://" + proxy.address, TokenFile: tokens})
+	c := clientOf(t, client.Endpoint{URL: "http://" + proxy.address, TokenFile: tokens})
 	const all = 1500
 	go func() {
 		for i := 1; i <= all; i++ {
@@ -140,7 +142,7 @@ func TestAStreamThatIsCutGoesOnWithoutLossOrRepetition(t *testing.T) {
 	}()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	got, err := collect(ctx, c, web.StreamOptions{Follow: true}, all)
+	got, err := collect(ctx, c, api.StreamOptions{Follow: true}, all)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +152,7 @@ func TestAStreamThatIsCutGoesOnWithoutLossOrRepetition(t *testing.T) {
 	}
 	// A client that reads only the existing events must not mistake a cut connection for the end of the stream.
 	proxy.left.Store(20)
-	if got, err = collect(ctx, c, web.StreamOptions{}, 0); err != nil {
+	if got, err = collect(ctx, c, api.StreamOptions{}, 0); err != nil {
 		t.Fatal(err)
 	}
 	are(t, got, numbers(1, all, nil))
@@ -161,12 +163,12 @@ func TestAStreamOutlivesARestartOfTheDaemon(t *testing.T) {
 	path := socket(t)
 	daemon := recorded(10)
 	first := serve(t, daemon, web.Options{Socket: path})
-	c := client(t, web.Endpoint{Socket: path})
-	var got []web.Event
+	c := clientOf(t, client.Endpoint{Socket: path})
+	var got []api.Event
 	errEnough := errors.New("enough")
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	err := c.StreamEvents(ctx, web.StreamOptions{Follow: true}, func(e web.Event) error {
+	err := c.StreamEvents(ctx, api.StreamOptions{Follow: true}, func(e api.Event) error {
 		got = append(got, e)
 		switch e.Seq {
 		case 10:
@@ -212,7 +214,7 @@ func TestASlowReaderIsCutOffAndKeepsNobodyWaiting(t *testing.T) {
 	}()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	got, err := collect(ctx, client(t, web.Endpoint{Socket: r.opts.Socket}), web.StreamOptions{Follow: true}, all)
+	got, err := collect(ctx, clientOf(t, client.Endpoint{Socket: r.opts.Socket}), api.StreamOptions{Follow: true}, all)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -266,20 +268,20 @@ func TestOneStreamTooManyIsRefusedAndCanComeLater(t *testing.T) {
 	t.Parallel()
 	daemon := recorded(1)
 	r := serve(t, daemon, web.Options{Socket: socket(t), MaxStreams: 2})
-	c := client(t, web.Endpoint{Socket: r.opts.Socket})
+	c := clientOf(t, client.Endpoint{Socket: r.opts.Socket})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	ended := make(chan error, 2)
 	for range 2 {
 		go func() {
-			ended <- c.StreamEvents(ctx, web.StreamOptions{Follow: true}, func(web.Event) error { return nil })
+			ended <- c.StreamEvents(ctx, api.StreamOptions{Follow: true}, func(api.Event) error { return nil })
 		}()
 	}
 	until(t, "two streams", func() bool { return r.server.OpenStreams() == 2 })
-	if _, err := collect(t.Context(), c, web.StreamOptions{}, 0); !errors.Is(err, web.ErrTooMany) {
+	if _, err := collect(t.Context(), c, api.StreamOptions{}, 0); !errors.Is(err, api.ErrTooMany) {
 		t.Errorf("the third stream ends with %v; want ErrTooMany", err)
 	}
-	if err := c.Backup(t.Context(), io.Discard); !errors.Is(err, web.ErrTooMany) {
+	if err := c.Backup(t.Context(), io.Discard); !errors.Is(err, api.ErrTooMany) {
 		t.Errorf("a backup beside two streams ends with %v; want ErrTooMany", err)
 	}
 	if _, err := c.Nodes(t.Context(), ""); err != nil {
@@ -292,7 +294,7 @@ func TestOneStreamTooManyIsRefusedAndCanComeLater(t *testing.T) {
 		}
 	}
 	until(t, "the streams to end", func() bool { return r.server.OpenStreams() == 0 })
-	got, err := collect(t.Context(), c, web.StreamOptions{}, 0)
+	got, err := collect(t.Context(), c, api.StreamOptions{}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -304,8 +306,8 @@ func TestAnErrorOfTheDaemonEndsTheStreamWithIt(t *testing.T) {
 	daemon := recorded(5)
 	daemon.fail = errors.New("the state is torn")
 	r := serve(t, daemon, web.Options{Socket: socket(t)})
-	got, err := collect(t.Context(), client(t, web.Endpoint{Socket: r.opts.Socket}), web.StreamOptions{Follow: true}, 0)
-	if !errors.Is(err, &web.Error{Code: web.CodeInternal}) || !strings.Contains(err.Error(), "the state is torn") {
+	got, err := collect(t.Context(), clientOf(t, client.Endpoint{Socket: r.opts.Socket}), api.StreamOptions{Follow: true}, 0)
+	if !errors.Is(err, &api.Error{Code: api.CodeInternal}) || !strings.Contains(err.Error(), "the state is torn") {
 		t.Errorf("the stream ends with %v; want the daemon's error", err)
 	}
 	are(t, got, numbers(1, 5, nil))

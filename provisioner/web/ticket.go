@@ -1,9 +1,10 @@
 package web
 
 import (
-	"errors"
 	"sync"
 	"time"
+
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 const (
@@ -38,7 +39,7 @@ func (t *tickets) add(role role, c caller) (secret string, expires time.Time, er
 		}
 	}
 	if len(t.byHash) >= maxTickets {
-		return "", time.Time{}, &Error{Code: CodeTooMany, Message: "there are too many unused login links", Hint: "use one of them, or wait a minute"}
+		return "", time.Time{}, &api.Error{Code: api.CodeTooMany, Message: "there are too many unused login links", Hint: "use one of them, or wait a minute"}
 	}
 	expires = now.Add(ticketLife)
 	t.byHash[hashSecret(secret)] = ticket{caller{role: role, name: c.name, lifetime: c.lifetime}, expires}
@@ -55,37 +56,15 @@ func (t *tickets) take(secret string) (caller, bool) {
 	return one.caller, found && time.Now().Before(one.expires) && !one.lifetime.ended()
 }
 
-// LoginLink signs one browser in to the dashboard, once.
-type LoginLink struct {
-	// URL is a secret until it has been used.
-	URL string `json:"url"`
-	// Role is what the browser may do: read or admin.
-	Role string `json:"role"`
-	// Expires is when the link stops working. The session that it starts lasts longer.
-	Expires time.Time `json:"expires"`
-}
-
-// loginRequest is the body of POST /logins.
-type loginRequest struct {
-	Role string `json:"role"` // read or admin; required
-}
-
-func (r loginRequest) check() error {
-	if r.Role != "read" && r.Role != "admin" {
-		return Invalid(errors.New("the role must be read or admin"), "")
-	}
-	return nil
-}
-
 // newLogin makes a login link. A session may not ask for one, because it could renew itself for
 // ever.
-func (s *Server) newLogin(c *call, r loginRequest) (LoginLink, error) {
+func (s *Server) newLogin(c *call, r api.LoginRequest) (api.LoginLink, error) {
 	if c.caller.session != nil {
-		return LoginLink{}, &Error{Code: CodeForbidden, Message: "a dashboard session cannot create login links", Hint: "run `provision dashboard` on the daemon's host, or use a token"}
+		return api.LoginLink{}, &api.Error{Code: api.CodeForbidden, Message: "a dashboard session cannot create login links", Hint: "run `provision dashboard` on the daemon's host, or use a token"}
 	}
 	base, err := s.dashboardURL(c.Request)
 	if err != nil {
-		return LoginLink{}, err
+		return api.LoginLink{}, err
 	}
 	granted := roleRead
 	if r.Role == "admin" {
@@ -93,7 +72,7 @@ func (s *Server) newLogin(c *call, r loginRequest) (LoginLink, error) {
 	}
 	secret, expires, err := s.tickets.add(granted, c.caller)
 	if err != nil {
-		return LoginLink{}, err
+		return api.LoginLink{}, err
 	}
-	return LoginLink{URL: base + "/login?ticket=" + secret, Role: r.Role, Expires: expires.UTC()}, nil
+	return api.LoginLink{URL: base + "/login?ticket=" + secret, Role: r.Role, Expires: expires.UTC()}, nil
 }

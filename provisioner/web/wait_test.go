@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -18,24 +20,24 @@ func TestARunIsWaitedForToItsEnd(t *testing.T) {
 	t.Parallel()
 	daemon := newFake()
 	var looks atomic.Int64
-	daemon.runs = func() ([]web.RunInfo, error) {
-		run := web.RunInfo{ID: "run-1", Started: moment}
+	daemon.runs = func() ([]api.RunInfo, error) {
+		run := api.RunInfo{ID: "run-1", Started: moment}
 		switch n := looks.Add(1); {
 		case n == 2:
-			return nil, web.Unavailable(errors.New("not the leader yet"), "ask again")
+			return nil, api.Unavailable(errors.New("not the leader yet"), "ask again")
 		case n > 3:
 			run.Finished = moment.Add(time.Hour)
 		}
-		return []web.RunInfo{run}, nil
+		return []api.RunInfo{run}, nil
 	}
 	path := socket(t)
 	serve(t, daemon, web.Options{Socket: path})
-	c := client(t, web.Endpoint{Socket: path})
+	c := clientOf(t, client.Endpoint{Socket: path})
 	run, err := c.Wait(t.Context(), "run-1")
 	if err != nil || !run.Finished.Equal(moment.Add(time.Hour)) || looks.Load() != 4 {
 		t.Errorf("after %d looks the job is %+v, %v; want it finished after 4", looks.Load(), run, err)
 	}
-	if _, err := c.Wait(t.Context(), "run-9"); !errors.Is(err, web.ErrNotFound) {
+	if _, err := c.Wait(t.Context(), "run-9"); !errors.Is(err, api.ErrNotFound) {
 		t.Errorf("to wait for no job is answered %v; want ErrNotFound", err)
 	}
 	looks.Store(-1 << 40) // it never ends
@@ -80,11 +82,11 @@ func TestAnotherServerIsNotTakenForADaemon(t *testing.T) {
 			})}
 			go func() { _ = other.Serve(listener) }()
 			t.Cleanup(func() { _ = other.Close() })
-			c := client(t, web.Endpoint{Socket: path})
+			c := clientOf(t, client.Endpoint{Socket: path})
 			_, errAsk := c.Runs(t.Context())
-			errStream := c.StreamEvents(t.Context(), web.StreamOptions{Follow: true}, func(web.Event) error { return errors.New("an event") })
+			errStream := c.StreamEvents(t.Context(), api.StreamOptions{Follow: true}, func(api.Event) error { return errors.New("an event") })
 			for _, err := range []error{errAsk, errStream} {
-				if !errors.Is(err, &web.Error{Code: web.CodeInternal}) || !strings.Contains(err.Error(), test.says) {
+				if !errors.Is(err, &api.Error{Code: api.CodeInternal}) || !strings.Contains(err.Error(), test.says) {
 					t.Errorf("the error is %v; want one that says %q", err, test.says)
 				}
 			}

@@ -36,8 +36,8 @@ func (s *session) layoutSite(ctx context.Context, cluster string) (layout.Site, 
 			own = append(own, p.Addr())
 		}
 	}
-	site := layout.Site{Subnets: s.config.DHCP.Subnets, Used: settingsAddresses(&s.config, own...)}
-	err := s.withDaemon(ctx, optionalState, func(ctx context.Context, d client) error {
+	site := layout.Site{Subnets: s.config.Subnets(), Used: settingsAddresses(&s.config, own...)}
+	err := s.withDaemon(ctx, optionalState, func(ctx context.Context, d daemonClient) error {
 		known, err := d.Machines(ctx)
 		if err == nil {
 			site.Used = append(site.Used, known.AddressUses(s.tree.Nodes)...)

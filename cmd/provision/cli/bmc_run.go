@@ -13,12 +13,12 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/daemon"
-	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/job/outofband"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/state/machines"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // bmcRun is a running `provision bmc` command.
@@ -45,7 +45,7 @@ func (c *bmcCommands) run(ctx context.Context, job outofband.Job, show func(*bmc
 	o := outofband.Options{
 		Inventory: nodes, Configs: machineconfig.Source{Inventory: s.config.Inventory}, Known: s.knownMachines, BMCs: c.bmcs, Password: passwords.readPassword, Log: s.log,
 		Outlets:   s.config.PowerDrivers.Open(),
-		Power:     install.Power{Parallel: s.config.Power.Parallel, Window: s.config.Power.Window},
+		Power:     power.Limits{Parallel: s.config.Power.Parallel, Window: s.config.Power.Window},
 		Meanwhile: func(work func()) { c.meanwhile(func() string { return waitingText(r.Waiting()) }, work) },
 	}
 	switch asked := len(r.ToConfirm()); {
@@ -107,7 +107,7 @@ func (c *bmcCommands) asksDaemon(job outofband.Job) bool {
 }
 
 func (c *bmcCommands) askDaemonForPower(ctx context.Context, s *session, cause error) error {
-	return s.withProbes(ctx, cause, func(remote *web.Client) error {
+	return s.withProbes(ctx, cause, func(remote *client.Client) error {
 		r, err := s.readProbedPower(ctx, remote)
 		if err != nil {
 			return err
@@ -169,7 +169,7 @@ func (c *bmcCommands) openTrace(o *outofband.Options) (done func() error, err er
 
 // knownMachines returns the machines of the state.
 func (s *session) knownMachines(ctx context.Context) (known *machines.Known, err error) {
-	err = s.withDaemon(ctx, need{duty: daemon.Reads}, func(ctx context.Context, d client) (err error) {
+	err = s.withDaemon(ctx, need{duty: daemon.Reads}, func(ctx context.Context, d daemonClient) (err error) {
 		known, err = d.Machines(ctx)
 		return err
 	})

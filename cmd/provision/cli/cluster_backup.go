@@ -14,9 +14,9 @@ import (
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/internal/system/owner"
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/job/backup/agekeys"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func clusterBackupCommand(a *app) *cobra.Command {
@@ -48,7 +48,7 @@ configuration or inventory error; 130 interrupted.`,
 			if c, err := a.loadConfig(); err == nil && c.Client.Server == "" { // under sudo, it would otherwise belong to root
 				owner.Create(localFolder(&c), 0o700)
 			}
-			return a.withBackups(cmd.Context(), "taking an etcd snapshot of", func(ctx context.Context, d client) error {
+			return a.withBackups(cmd.Context(), "taking an etcd snapshot of", func(ctx context.Context, d daemonClient) error {
 				take := d.TakeSnapshot
 				if withoutQuorum {
 					take = d.TakeSnapshotWithoutQuorum
@@ -85,7 +85,7 @@ Exit status: 0 done; 1 the storage cannot be read; 2 usage, configuration or inv
   provision cluster backup list k8s-prod -o json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withBackups(cmd.Context(), "listing the etcd snapshots of", func(ctx context.Context, d client) error {
+			return a.withBackups(cmd.Context(), "listing the etcd snapshots of", func(ctx context.Context, d daemonClient) error {
 				all, err := d.Snapshots(ctx, a.flags.cluster)
 				switch {
 				case err != nil:
@@ -101,9 +101,9 @@ Exit status: 0 done; 1 the storage cannot be read; 2 usage, configuration or inv
 	}
 }
 
-func sizeOfSnapshot(s web.Snapshot) string { return humanize.IBytes(uint64(max(s.Size, 0))) }
+func sizeOfSnapshot(s api.Snapshot) string { return humanize.IBytes(uint64(max(s.Size, 0))) }
 
-func snapshotRow(s web.Snapshot) []string {
+func snapshotRow(s api.Snapshot) []string {
 	if !s.Encrypted {
 		return []string{s.Name, humanize.Time(s.Taken), sizeOfSnapshot(s), "-", "no", s.Ownership, cmp.Or(s.Alarm, "-")}
 	}
@@ -111,7 +111,7 @@ func snapshotRow(s web.Snapshot) []string {
 }
 
 func backupVerifyCommand(a *app) *cobra.Command {
-	var request web.VerifyRequest
+	var request api.VerifyRequest
 	var keyFile string
 	c := &cobra.Command{
 		Use:   "verify",
@@ -143,13 +143,13 @@ Exit status: 0 intact, and from this cluster (checked if a control plane respond
 	return c
 }
 
-func (a *app) verifySnapshot(ctx context.Context, keys *agekeys.Unlocker, request web.VerifyRequest) (err error) {
-	var verified web.VerifiedSnapshot
-	a.unlocking(ctx, keys, func(identities web.Identities) (locked []web.AgeHeader) { // no progress line may cross a prompt
+func (a *app) verifySnapshot(ctx context.Context, keys *agekeys.Unlocker, request api.VerifyRequest) (err error) {
+	var verified api.VerifiedSnapshot
+	a.unlocking(ctx, keys, func(identities api.Identities) (locked []api.AgeHeader) { // no progress line may cross a prompt
 		request.Identities = identities
-		err = a.withBackups(ctx, "verifying an etcd snapshot of", func(ctx context.Context, d client) (err error) {
+		err = a.withBackups(ctx, "verifying an etcd snapshot of", func(ctx context.Context, d daemonClient) (err error) {
 			verified, err = d.VerifySnapshot(ctx, a.flags.cluster, request)
-			if refusal, is := errors.AsType[*web.Error](err); is {
+			if refusal, is := errors.AsType[*api.Error](err); is {
 				locked = refusal.Locked
 			}
 			return err
@@ -172,12 +172,12 @@ func (a *app) verifySnapshot(ctx context.Context, keys *agekeys.Unlocker, reques
 }
 
 // withBackups calls command with the daemon. If that takes a while, it says what it is doing to the cluster.
-func (a *app) withBackups(ctx context.Context, doing string, command func(context.Context, client) error) error {
+func (a *app) withBackups(ctx context.Context, doing string, command func(context.Context, daemonClient) error) error {
 	s, err := a.openForCluster(ctx)
 	if err != nil {
 		return err
 	}
-	return s.withDaemon(ctx, need{duty: daemon.Plans, read: func() error { return s.readNodes("") }}, func(ctx context.Context, d client) error {
+	return s.withDaemon(ctx, need{duty: daemon.Plans, read: func() error { return s.readNodes("") }}, func(ctx context.Context, d daemonClient) error {
 		defer inBackground(ctx, func(ctx context.Context) {
 			began := time.Now()
 			for pause := 2 * time.Second; clock.Sleep(ctx, pause) == nil; pause = silence {

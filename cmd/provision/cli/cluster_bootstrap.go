@@ -12,9 +12,9 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/job/install"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func clusterBootstrapCommand(a *app) *cobra.Command {
@@ -49,16 +49,16 @@ func (a *app) clusterBootstrap(ctx context.Context, steps []string) error {
 	if err != nil {
 		return err
 	}
-	request := web.RunRequest{Cluster: a.flags.cluster, Bootstrap: true, Steps: strings.Join(steps, ",")}
+	request := api.RunRequest{Cluster: a.flags.cluster, Bootstrap: true, Steps: strings.Join(steps, ",")}
 	read := func() error { return s.readNodes("") }
-	return s.withInventory(ctx, need{duty: s.unlessDry(daemon.Works), read: read}, func(ctx context.Context, d client) error {
+	return s.withInventory(ctx, need{duty: s.unlessDry(daemon.Works), read: read}, func(ctx context.Context, d daemonClient) error {
 		s.tellLooking("the bootstrap steps of " + request.Cluster)
 		answer, err := d.Plan(ctx, request)
 		if err != nil {
 			return err
 		}
 		plan := answer.Plan
-		ends := a.flags.dryRun || planStatus(plan) != nil || len(stepLines(plan, install.StepRun)) == 0
+		ends := a.flags.dryRun || planStatus(plan) != nil || len(stepLines(plan, api.StepRun)) == 0
 		if s.asJSON && ends {
 			return cmp.Or(s.printJSON(plan), planStatus(plan))
 		}
@@ -76,7 +76,7 @@ func (a *app) clusterBootstrap(ctx context.Context, steps []string) error {
 	})
 }
 
-func (s *session) stepsTable(plan install.Plan) error {
+func (s *session) stepsTable(plan api.Plan) error {
 	rows := make([][]string, 0, len(plan.Bootstrap))
 	for _, step := range plan.Bootstrap {
 		rows = append(rows, []string{step.Name, string(step.Action), step.Does, step.Reason})
@@ -95,13 +95,13 @@ func (s *session) stepsTable(plan install.Plan) error {
 }
 
 // runSteps starts a confirmed run without nodes, and prints its events.
-func (s *session) runSteps(ctx context.Context, d client, request web.RunRequest) error {
+func (s *session) runSteps(ctx context.Context, d daemonClient, request api.RunRequest) error {
 	info, err := d.Start(ctx, request)
 	if err != nil {
 		return err
 	}
-	var ended web.RunInfo
-	err = s.follow(ctx, d, work{name: "run " + info.ID, events: web.StreamOptions{After: info.After, Run: info.ID}, wait: func(ctx context.Context) (err error) {
+	var ended api.RunInfo
+	err = s.follow(ctx, d, work{name: "run " + info.ID, events: api.StreamOptions{After: info.After, Run: info.ID}, wait: func(ctx context.Context) (err error) {
 		ended, err = d.Wait(ctx, info.ID)
 		return err
 	}})
@@ -115,7 +115,7 @@ func checkStepFiles(folder string, nodes []inventory.Node) inventory.Findings {
 }
 
 // stepLines describes the bootstrap steps with one of some actions.
-func stepLines(p install.Plan, actions ...install.StepAction) (lines []string) {
+func stepLines(p api.Plan, actions ...api.StepAction) (lines []string) {
 	for _, step := range p.Bootstrap {
 		if slices.Contains(actions, step.Action) {
 			lines = append(lines, fmt.Sprintf("%s: %s (%s)", step.Name, step.Does, step.Reason))
@@ -125,10 +125,10 @@ func stepLines(p install.Plan, actions ...install.StepAction) (lines []string) {
 }
 
 // stepRisks are the parts of a plan about its bootstrap steps.
-func stepRisks(p install.Plan) []risk {
+func stepRisks(p api.Plan) []risk {
 	return []risk{
-		{"These bootstrap steps WILL RUN in this order, as cluster-admin", stepLines(p, install.StepRun)},
-		{"These bootstrap steps CANNOT RUN", stepLines(p, install.StepFail)},
-		{"These bootstrap steps are left to " + advice.Bootstrap.Of(p.Cluster).Inline(), stepLines(p, install.StepSkip)},
+		{"These bootstrap steps WILL RUN in this order, as cluster-admin", stepLines(p, api.StepRun)},
+		{"These bootstrap steps CANNOT RUN", stepLines(p, api.StepFail)},
+		{"These bootstrap steps are left to " + advice.Bootstrap.Of(p.Cluster).Inline(), stepLines(p, api.StepSkip)},
 	}
 }

@@ -3,11 +3,11 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 func clusterDefragCommand(a *app) *cobra.Command {
-	f := upgradeFlags{UpgradeRequest: web.UpgradeRequest{Defrag: true}}
+	f := upgradeFlags{UpgradeRequest: api.UpgradeRequest{Defrag: true}}
 	c := &cobra.Command{
 		Use:   "defrag",
 		Short: "Defragment etcd one member at a time, and disarm NOSPACE",

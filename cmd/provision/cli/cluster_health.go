@@ -14,8 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
+	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/status/health"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func clusterHealthCommand(a *app) *cobra.Command {
@@ -70,7 +72,7 @@ func (a *app) askDaemonForHealth(ctx context.Context, cause error, timeout time.
 		timeout = 0
 	}
 
-	show := func(remote *web.Client) error {
+	show := func(remote *client.Client) error {
 		if err := s.needCluster(ctx); err != nil {
 			return err
 		}
@@ -101,7 +103,7 @@ func (a *app) recallMachines(ctx context.Context, r *health.Cluster) {
 	const patience = 10 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	err = s.withDaemon(ctx, optionalState, func(ctx context.Context, d client) error {
+	err = s.withDaemon(ctx, optionalState, func(ctx context.Context, d daemonClient) error {
 		known, err := d.Machines(ctx)
 		if err != nil {
 			return err
@@ -139,7 +141,7 @@ func (s *session) clusterHealth(ctx context.Context, r *health.Cluster, timeout 
 	work(func() {
 		const pause = 3 * time.Second
 		causes := causeWatch{s: s, deadline: deadline}
-		for nodes = r.Inspect(ctx); waits && r.Status() == health.Unhealthy && time.Until(deadline) > pause; nodes = r.Inspect(ctx) {
+		for nodes = r.Inspect(ctx); waits && r.Status() == verdict.Unhealthy && time.Until(deadline) > pause; nodes = r.Inspect(ctx) {
 			failed, _ := r.Check(ctx, timeout, progress) // it only repeats the first finding
 			if progress("waiting: " + cmp.Or(causes.describe(ctx, nodes), failed.Error)); clock.Sleep(ctx, pause) != nil {
 				return
@@ -147,7 +149,7 @@ func (s *session) clusterHealth(ctx context.Context, r *health.Cluster, timeout 
 			timeout = max(time.Until(deadline), pause)
 		}
 	})
-	isDecided := r.Status() == health.Unhealthy // otherwise Talos' own check may take long
+	isDecided := r.Status() == verdict.Unhealthy // otherwise Talos' own check may take long
 	if !asJSON && !isDecided {
 		if err := printNodeHealth(a.out, nodes, wide); err != nil {
 			return err
@@ -211,33 +213,33 @@ func (a *app) printHealthReport(report diagnosedReport, asJSON bool) error {
 func isUncompared(n health.Node) bool { return n.Config != nil && n.Config.Unknown != "" }
 
 func (a *app) describeHealth(report diagnosedReport) string {
-	verdict := map[health.Status]string{health.Healthy: "healthy", health.Unhealthy: "unhealthy", health.Unknown: "of unknown health"}[report.Status]
+	judged := map[verdict.Status]string{verdict.Healthy: "healthy", verdict.Unhealthy: "unhealthy", verdict.Unknown: "of unknown health"}[report.Status]
 	if report.isPlannedRepair() {
-		verdict = "degraded by a node on hold"
+		judged = "degraded by a node on hold"
 	}
 	switch {
-	case report.Drifted && report.Status == health.Healthy:
-		verdict += ", but out of sync"
+	case report.Drifted && report.Status == verdict.Healthy:
+		judged += ", but out of sync"
 	case report.Drifted:
-		verdict += " and out of sync"
+		judged += " and out of sync"
 	case report.Healthy && a.cloneIsStale.Load():
-		verdict += ", and only in sync with your outdated clone"
+		judged += ", and only in sync with your outdated clone"
 	case report.Healthy && len(report.Removed) > 0:
-		verdict += ", but the inventory still asks for a removed node"
+		judged += ", but the inventory still asks for a removed node"
 	case report.Healthy && slices.ContainsFunc(report.Nodes, isUncompared):
-		verdict += ", but not every config could be compared"
+		judged += ", but not every config could be compared"
 	case report.Healthy:
-		verdict += " and in sync"
+		judged += " and in sync"
 	}
 	if slices.ContainsFunc(report.Findings, isStorageWarning) {
-		verdict += "; its storage is degraded"
+		judged += "; its storage is degraded"
 	}
 
-	return verdict
+	return judged
 }
 
 // printUnmanaged advises no removal in a stale clone, where the members are probably a colleague's new nodes.
-func (a *app) printUnmanaged(members []health.UnmanagedMember) {
+func (a *app) printUnmanaged(members []api.UnmanagedMember) {
 	var names []string
 	for _, m := range members {
 		if a.cloneIsStale.Load() {
@@ -257,7 +259,7 @@ func printFindings(w io.Writer, report health.Report, wide bool) {
 	var remedies []trouble
 	for _, f := range slices.Concat(report.Findings, report.Removed) {
 		switch {
-		case f.Status == health.Healthy:
+		case f.Status == verdict.Healthy:
 			say(w, "warning: %s\n", strings.TrimPrefix(f.Node+": "+f.Text, ": "))
 		case f.Node == "":
 			say(w, "%s\n", f.Text)
@@ -275,7 +277,7 @@ func printFindings(w io.Writer, report health.Report, wide bool) {
 		say(w, "hint: %s\n", remedy.hint)
 	}
 	if len(report.Etcd) > 0 {
-		largest := slices.MaxFunc(report.Etcd, func(a, b health.Database) int { return cmp.Compare(a.Size, b.Size) })
+		largest := slices.MaxFunc(report.Etcd, func(a, b verdict.Database) int { return cmp.Compare(a.Size, b.Size) })
 		say(w, "etcd: %s\n", largest)
 	}
 	for _, c := range report.Certificates {

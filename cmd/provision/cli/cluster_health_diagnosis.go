@@ -9,14 +9,15 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/memo/dialonce"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/causes"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/condition"
-	"github.com/talos-provision/provision/provisioner/status/diagnosis"
 	"github.com/talos-provision/provision/provisioner/status/health"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // diagnosedReport is the result of `cluster health`.
@@ -24,7 +25,7 @@ type diagnosedReport struct {
 	health.Report
 
 	// Condition is nil if nothing needs an operator.
-	Condition *web.Condition `json:"condition,omitempty"`
+	Condition *api.Condition `json:"condition,omitempty"`
 
 	jobSteps map[string]string
 }
@@ -40,7 +41,7 @@ func (s *session) diagnoseReport(ctx context.Context, report health.Report) diag
 		return result
 	}
 
-	err := s.withDaemon(dialonce.Remember(ctx), s.needToDiagnose(), func(ctx context.Context, d client) (err error) {
+	err := s.withDaemon(dialonce.Remember(ctx), s.needToDiagnose(), func(ctx context.Context, d daemonClient) (err error) {
 		if d.own() { // a serving daemon has its own comparison
 			s.meanwhile(func() string { return "comparing the running nodes with the inventory" }, func() { _, err = d.Compare(ctx, report.Cluster) })
 		}
@@ -82,7 +83,7 @@ func (w *causeWatch) describe(ctx context.Context, nodes []health.Node) string {
 
 	var causes []string
 
-	err := w.s.withDaemon(dialonce.Remember(ctx), w.s.needToDiagnose(), func(ctx context.Context, d client) error {
+	err := w.s.withDaemon(dialonce.Remember(ctx), w.s.needToDiagnose(), func(ctx context.Context, d daemonClient) error {
 		c, err := d.Diagnose(ctx, w.s.flags.cluster)
 
 		for _, b := range c.Blockers {
@@ -110,7 +111,7 @@ func (w *causeWatch) describe(ctx context.Context, nodes []health.Node) string {
 
 // readJobSteps returns the latest message of the running job about each node that it works on. The probes leave the BMCs of
 // those nodes to the job, which quotes them in a long wait.
-func readJobSteps(ctx context.Context, d client, c web.Condition) map[string]string {
+func readJobSteps(ctx context.Context, d daemonClient, c api.Condition) map[string]string {
 	steps := map[string]string{}
 	if c.Running == "" {
 		return steps
@@ -139,7 +140,7 @@ func (s *session) addHardwareFaults(ctx context.Context, report health.Report) h
 	}
 	defer remote.Close()
 
-	listFaults := func() []web.HealthIssue {
+	listFaults := func() []api.HealthIssue {
 		verdicts, _ := remote.ClusterHealths(ctx, report.Cluster) // the verdict stands without them
 		if len(verdicts) == 0 {
 			return nil
@@ -151,11 +152,11 @@ func (s *session) addHardwareFaults(ctx context.Context, report health.Report) h
 		return report
 	}
 
-	_, _ = s.diagnose(ctx, client{remote, remote}, report.Cluster) // otherwise the last reading counts
+	_, _ = s.diagnose(ctx, daemonClient{remote, remote}, report.Cluster) // otherwise the last reading counts
 
 	for _, f := range listFaults() {
 		if slices.ContainsFunc(report.Nodes, func(n health.Node) bool { return n.Node == f.Node }) {
-			report.Findings = append(report.Findings, health.Finding{Code: verdict.Code(f.Code), Status: health.Healthy, Node: f.Node, Text: f.Text, Hint: f.Hint})
+			report.Findings = append(report.Findings, verdict.Finding{Code: verdict.Code(f.Code), Status: verdict.Healthy, Node: f.Node, Text: f.Text, Hint: f.Hint})
 		}
 	}
 
@@ -164,7 +165,7 @@ func (s *session) addHardwareFaults(ctx context.Context, report health.Report) h
 
 // hasStoredBlockers spares a healthy cluster a second probe.
 func (s *session) hasStoredBlockers(ctx context.Context) (found bool) {
-	_ = s.withDaemon(ctx, optionalState, func(ctx context.Context, d client) error { // recallMachines has logged its error
+	_ = s.withDaemon(ctx, optionalState, func(ctx context.Context, d daemonClient) error { // recallMachines has logged its error
 		c, err := s.condition(ctx, d, s.flags.cluster)
 		holds, errHolds := d.Holds(ctx)
 
@@ -189,7 +190,7 @@ func (r diagnosedReport) withStepsAsHints() diagnosedReport {
 
 	r.Findings = slices.Clone(r.Findings)
 	for i, f := range r.Findings {
-		if b, found := condition.FindCause(*r.Condition, f.Node); found && f.Status != health.Healthy {
+		if b, found := condition.FindCause(*r.Condition, f.Node); found && f.Status != verdict.Healthy {
 			r.Findings[i].Hint = condition.WriteHint(b)
 		}
 	}
@@ -204,17 +205,17 @@ func (r diagnosedReport) omitExplained() health.Report {
 		return report
 	}
 
-	if r.hasCause(diagnosis.Unmanaged) {
+	if r.hasCause(causes.Unmanaged) {
 		report.Unmanaged = nil
 	}
-	if r.hasCause(diagnosis.FileLeft) {
+	if r.hasCause(causes.FileLeft) {
 		report.Removed = nil
 	}
 
 	report.Findings = slices.Clone(report.Findings)
 	for i, f := range report.Findings {
-		isExplained := f.Status != health.Healthy && f.Code != "health" && condition.ExplainsHealth(*r.Condition)
-		isOfJob := r.Condition.Status == web.ConditionProgressing && (f.Status != health.Healthy || f.Code == verdict.Cordoned)
+		isExplained := f.Status != verdict.Healthy && f.Code != "health" && condition.ExplainsHealth(*r.Condition)
+		isOfJob := r.Condition.Status == api.ConditionProgressing && (f.Status != verdict.Healthy || f.Code == verdict.Cordoned)
 		if isExplained || isOfJob {
 			report.Findings[i].Hint = ""
 		}
@@ -223,8 +224,8 @@ func (r diagnosedReport) omitExplained() health.Report {
 	return report
 }
 
-var problemsOfCauses = map[diagnosis.Cause]string{
-	diagnosis.PoweredOff: "powered off", diagnosis.InPOST: "in POST", diagnosis.FirmwareUpdate: "updating its firmware",
+var problemsOfCauses = map[causes.Cause]string{
+	causes.PoweredOff: "powered off", causes.InPOST: "in POST", causes.FirmwareUpdate: "updating its firmware",
 }
 
 // listNodes says what the BMC or a running job reports, in place of the error of a connection, which can only guess.
@@ -232,7 +233,7 @@ func (r diagnosedReport) listNodes() []health.Node {
 	nodes := slices.Clone(r.Nodes)
 
 	for i, n := range nodes {
-		b, _ := condition.FindCause(*cmp.Or(r.Condition, &web.Condition{}), n.Node)
+		b, _ := condition.FindCause(*cmp.Or(r.Condition, &api.Condition{}), n.Node)
 		if problem := cmp.Or(problemsOfCauses[b.Cause], r.jobSteps[n.Node]); problem != "" && n.Stage == "" {
 			nodes[i].Problems = []string{problem}
 		}
@@ -241,17 +242,17 @@ func (r diagnosedReport) listNodes() []health.Node {
 	return nodes
 }
 
-func (r diagnosedReport) hasCause(cause diagnosis.Cause) bool {
-	return r.Condition != nil && slices.ContainsFunc(r.Condition.Blockers, func(b web.Blocker) bool { return b.Cause == cause })
+func (r diagnosedReport) hasCause(cause causes.Cause) bool {
+	return r.Condition != nil && slices.ContainsFunc(r.Condition.Blockers, func(b api.Blocker) bool { return b.Cause == cause })
 }
 
 // isPlannedRepair reports whether only nodes on hold are unhealthy.
 func (r diagnosedReport) isPlannedRepair() bool {
-	return r.Status == health.Unhealthy && r.hasCause(diagnosis.OnHold) && !r.Condition.Has(web.BlockerUnhealthy)
+	return r.Status == verdict.Unhealthy && r.hasCause(causes.OnHold) && !r.Condition.Has(api.BlockerUnhealthy)
 }
 
 // findRejectingDaemon returns a daemon that has rejected its newest inventory, or nil. The caller closes it.
-func (s *session) findRejectingDaemon(ctx context.Context) *web.Client {
+func (s *session) findRejectingDaemon(ctx context.Context) *client.Client {
 	remote, err := s.findDaemon(ctx, &s.config)
 	if err != nil || remote == nil {
 		return nil
@@ -267,4 +268,4 @@ func (s *session) findRejectingDaemon(ctx context.Context) *web.Client {
 	return remote
 }
 
-func isStorageWarning(f health.Finding) bool { return f.Code == verdict.StorageDegraded }
+func isStorageWarning(f verdict.Finding) bool { return f.Code == verdict.StorageDegraded }

@@ -4,17 +4,17 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/provisioner/status/health"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 func TestI26AStaleCloneIsNotToldToRemoveTheNodesThatItLacks(t *testing.T) {
 	t.Parallel()
-	member := health.UnmanagedMember{Name: "n4", Command: "provision remove n4 --cluster prod"}
+	member := api.UnmanagedMember{Name: "n4", Command: "provision remove n4 --cluster prod"}
 	for _, isStale := range []bool{false, true} {
 		var out strings.Builder
 		a := &app{out: &out}
 		a.cloneIsStale.Store(isStale)
-		a.printUnmanaged([]health.UnmanagedMember{member})
+		a.printUnmanaged([]api.UnmanagedMember{member})
 		if strings.Contains(out.String(), member.Command) == isStale {
 			t.Errorf("stale=%t: %s", isStale, &out)
 		}

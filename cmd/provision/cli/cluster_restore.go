@@ -12,13 +12,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/job/backup/agekeys"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 type restoreFlags struct {
-	web.RestoreRequest
+	api.RestoreRequest
 	identity string
 	abandon  bool
 }
@@ -88,11 +88,11 @@ func (s *session) restoreCluster(ctx context.Context, f restoreFlags) error {
 	}
 	n := need{duty: s.unlessDry(daemon.Works), read: read, inUse: exitRefused}
 	if !f.abandon {
-		return s.withInventory(ctx, n, func(ctx context.Context, d client) error {
+		return s.withInventory(ctx, n, func(ctx context.Context, d daemonClient) error {
 			return s.runRepeatableJob(ctx, d, &restoreJob{s: s, restorer: d, keys: keys, request: f.RestoreRequest})
 		})
 	}
-	return s.withDaemon(ctx, n, func(ctx context.Context, d client) error {
+	return s.withDaemon(ctx, n, func(ctx context.Context, d daemonClient) error {
 		info, err := d.AbandonRestore(ctx, f.Cluster)
 		if err == nil {
 			s.tellAbandoned(info, f.identity)
@@ -118,11 +118,11 @@ func addSkipHashCheck(c *cobra.Command, skip *bool) {
 // restoreJob is the jobCommand of an etcd restore.
 type restoreJob struct {
 	s        *session
-	restorer client
+	restorer daemonClient
 	keys     *agekeys.Unlocker
-	request  web.RestoreRequest
-	planned  web.RestorePlan
-	ended    web.RestoreInfo
+	request  api.RestoreRequest
+	planned  api.RestorePlan
+	ended    api.RestoreInfo
 }
 
 func (j *restoreJob) subject() string {
@@ -130,7 +130,7 @@ func (j *restoreJob) subject() string {
 }
 
 func (j *restoreJob) plan(ctx context.Context) (err error) {
-	j.s.unlocking(ctx, j.keys, func(identities web.Identities) []web.AgeHeader {
+	j.s.unlocking(ctx, j.keys, func(identities api.Identities) []api.AgeHeader {
 		j.request.Identities = identities
 		j.planned, err = j.restorer.PlanRestore(ctx, j.request)
 		return j.planned.Locked
@@ -150,7 +150,7 @@ func (j *restoreJob) confirm(ctx context.Context) error { return j.s.confirmRest
 
 func (j *restoreJob) start(ctx context.Context) (work, error) {
 	info, err := j.restorer.StartRestore(ctx, j.request)
-	return work{name: "the restore of " + info.Cluster, events: web.StreamOptions{After: info.After, Run: info.ID}, wait: func(ctx context.Context) (err error) {
+	return work{name: "the restore of " + info.Cluster, events: api.StreamOptions{After: info.After, Run: info.ID}, wait: func(ctx context.Context) (err error) {
 		j.ended, err = j.restorer.WaitRestore(ctx, info.ID)
 		return err
 	}}, err
@@ -164,7 +164,7 @@ func (j *restoreJob) report() error {
 	return err
 }
 
-func (s *session) tellRestore(plan web.RestorePlan) error {
+func (s *session) tellRestore(plan api.RestorePlan) error {
 	if s.asJSON && s.flags.dryRun {
 		return s.printJSON(plan)
 	}
@@ -214,7 +214,7 @@ func (s *session) tellRestore(plan web.RestorePlan) error {
 	return nil
 }
 
-func (s *session) confirmRestore(ctx context.Context, plan web.RestorePlan) error {
+func (s *session) confirmRestore(ctx context.Context, plan api.RestorePlan) error {
 	if s.flags.yes {
 		return nil
 	}
@@ -225,7 +225,7 @@ func (s *session) confirmRestore(ctx context.Context, plan web.RestorePlan) erro
 	return s.askYes(ctx)
 }
 
-func (s *session) tellAbandoned(info web.RestoreInfo, identity string) {
+func (s *session) tellAbandoned(info api.RestoreInfo, identity string) {
 	again := advice.Restore.Of(info.Cluster).WithValue("--snapshot", info.Snapshot).WithValue("--identity", identity)
 	say(s.errOut, "The restore %s of %s is abandoned.\n", info.ID, info.Cluster)
 	switch empty := strings.Join(info.Empty, ", "); {
@@ -238,7 +238,7 @@ func (s *session) tellAbandoned(info web.RestoreInfo, identity string) {
 	say(s.errOut, "  %s\n", again.With(s.flags.location()...))
 }
 
-func (s *session) tellRestored(plan web.RestorePlan) {
+func (s *session) tellRestored(plan api.RestorePlan) {
 	say(s.errOut, "%s is restored. Next:\n", plan.Cluster)
 	recommend := func(command advice.Command, comment string) {
 		say(s.errOut, "  %s%s\n", s.flags.placeCommand(command.String()), comment)

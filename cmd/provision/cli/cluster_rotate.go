@@ -11,14 +11,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rotate"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/setup/bundlefile"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 type rotateFlags struct {
@@ -36,7 +36,7 @@ var passFlags = []string{
 
 func clusterRotateCommand(a *app) *cobra.Command {
 	// No patch can fix a pass that a node has rolled back, so running the command again means to retry it.
-	f := rotateFlags{upgradeFlags: upgradeFlags{UpgradeRequest: web.UpgradeRequest{Config: true, Retry: true}}}
+	f := rotateFlags{upgradeFlags: upgradeFlags{UpgradeRequest: api.UpgradeRequest{Config: true, Retry: true}}}
 	c := &cobra.Command{
 		Use:   "rotate",
 		Short: "Replace a cluster's CAs, tokens and keys, and store the new ones in its secrets bundle",
@@ -106,7 +106,7 @@ func (a *app) rotate(ctx context.Context, f rotateFlags) error {
 	if err != nil {
 		return usageError("rotate the secrets of %s: %v", f.Cluster, err)
 	}
-	return s.withInventory(ctx, need{duty: s.unlessDry(daemon.Works), inUse: exitRefused, rewrites: file.Path}, func(ctx context.Context, d client) error {
+	return s.withInventory(ctx, need{duty: s.unlessDry(daemon.Works), inUse: exitRefused, rewrites: file.Path}, func(ctx context.Context, d daemonClient) error {
 		if err := s.runJob(ctx, d, &rotationJob{s: s, d: d, flags: f, file: file}); err != nil || s.flags.dryRun {
 			return cmp.Or(s.refuseOutdatedBundle(), err) // git may have replaced the file meanwhile
 		}
@@ -122,7 +122,7 @@ func (a *app) rotate(ctx context.Context, f rotateFlags) error {
 // daemon's jobs, and this command drives them.
 type rotationJob struct {
 	s     *session
-	d     client
+	d     daemonClient
 	flags rotateFlags
 	file  *bundlefile.File
 	// first is the stage that the plan begins with, which may not be stored yet.
@@ -137,7 +137,7 @@ func (j *rotationJob) subject() string { return "the nodes of " + j.flags.Cluste
 // again returns the command that goes on from here. Until the first stage has them, it also needs the flags that choose that stage (I16).
 func (j *rotationJob) again() string {
 	f := j.flags
-	command := commandline.OfRotation(f.UpgradeRequest)
+	command := api.RotationCommand(f.UpgradeRequest)
 	if j.first != nil {
 		return command.Inline()
 	}
@@ -209,7 +209,7 @@ func (j *rotationJob) RunRollout(ctx context.Context) (progress rotate.Progress,
 		return progress, &statusError{exitInterrupted, fmt.Sprintf("interrupted: %s has the unfinished rotation; continue it with %s", rootForReports(j.file.Path), j.again())}
 	case err == nil, pass.ended.Withdrawn:
 		return progress, nil
-	case errors.Is(err, web.ErrBusy), errors.Is(err, web.ErrPlanChanged):
+	case errors.Is(err, api.ErrBusy), errors.Is(err, api.ErrPlanChanged):
 		return progress, j.followDaemon(ctx, pass, err)
 	}
 	return progress, err
@@ -221,7 +221,7 @@ func (j *rotationJob) followDaemon(ctx context.Context, pass *passJob, busy erro
 		return busy
 	}
 	jobs, err := j.d.remote.Jobs(ctx, j.flags.Cluster)
-	i := slices.IndexFunc(jobs, func(job web.Job) bool { return job.Active })
+	i := slices.IndexFunc(jobs, func(job api.Job) bool { return job.Active })
 	switch {
 	case i < 0: // it has ended meanwhile
 		return err
@@ -229,7 +229,7 @@ func (j *rotationJob) followDaemon(ctx context.Context, pass *passJob, busy erro
 		return busy
 	}
 	err = j.s.follow(ctx, j.d, work{
-		name: "the config change " + jobs[i].ID, events: web.StreamOptions{After: jobs[i].After, Cluster: j.flags.Cluster},
+		name: "the config change " + jobs[i].ID, events: api.StreamOptions{After: jobs[i].After, Cluster: j.flags.Cluster},
 		wait: func(ctx context.Context) (err error) {
 			pass.ended, err = j.d.WaitUpgrade(ctx, j.flags.Cluster, jobs[i].ID)
 			return err
@@ -274,9 +274,9 @@ func (j *passJob) plan(ctx context.Context) (err error) {
 }
 
 // fitHintToRotation keeps a rollout's finding from proposing flags that `cluster rotate` does not have.
-func fitHintToRotation(f rollout.Finding) rollout.Finding {
+func fitHintToRotation(f finding.Finding) finding.Finding {
 	f.Hint = kinds.OmitExclude(string(f.Code), f.Hint)
-	if f.Code == rollout.CodeKubernetesAPI {
+	if f.Code == finding.CodeKubernetesAPI {
 		f.Hint = "a rotation needs the Kubernetes API: check that the cluster endpoint responds from the host of the daemon, or from this one if there is none"
 	}
 	return f
@@ -284,8 +284,8 @@ func fitHintToRotation(f rollout.Finding) rollout.Finding {
 
 func (j *passJob) review() error {
 	for i, f := range j.planned.Findings {
-		if f.Code == rollout.CodeBusy { // most likely with this pass, which is no refusal to print
-			return &web.Error{Code: web.CodeBusy, Message: f.Text, Hint: f.Hint}
+		if f.Code == finding.CodeBusy { // most likely with this pass, which is no refusal to print
+			return &api.Error{Code: api.CodeBusy, Message: f.Text, Hint: f.Hint}
 		}
 		j.planned.Findings[i] = fitHintToRotation(f)
 	}
@@ -302,7 +302,7 @@ func (j *passJob) confirm(context.Context) error { return nil }
 
 func (j *passJob) report() error {
 	message := j.ended.Error + "; when that is fixed, continue with " + j.rotation.again()
-	if j.ended.Outcome == web.UpgradeFailed && !j.s.asJSON {
+	if j.ended.Outcome == api.UpgradeFailed && !j.s.asJSON {
 		j.s.tellResult(j.ended, "changed")
 	}
 	return outcomeStatus(j.ended.Outcome, message, "continue the rotation with "+j.rotation.again())

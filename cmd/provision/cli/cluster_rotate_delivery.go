@@ -7,10 +7,10 @@ import (
 
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/setup/fileset"
 	"github.com/talos-provision/provision/provisioner/setup/protection"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 const (
@@ -20,10 +20,10 @@ const (
 )
 
 // planStage plans the config rollout, once the daemon has the stage of the local bundle. It continues an unfinished one.
-func (j *rotationJob) planStage(ctx context.Context, r *web.UpgradeRequest) (plan rollout.Plan, err error) {
+func (j *rotationJob) planStage(ctx context.Context, r *api.UpgradeRequest) (plan rollout.Plan, err error) {
 	stage, deadline := j.file.Bundle.Rotation.Stage(), time.Now().Add(deliveryTimeout)
 	for told := false; ; told = true {
-		var info web.InventoryInfo
+		var info api.InventoryInfo
 		if !j.d.own() {
 			info, _ = j.d.remote.FetchInventory(ctx) // the plan fails too if it matters
 		}
@@ -65,7 +65,7 @@ func (j *rotationJob) requireSecondCopy(ctx context.Context) error {
 }
 
 // awaitDelivery returns when the daemon may have another bundle, or at the deadline.
-func (j *rotationJob) awaitDelivery(ctx context.Context, last web.InventoryInfo, deadline time.Time) error {
+func (j *rotationJob) awaitDelivery(ctx context.Context, last api.InventoryInfo, deadline time.Time) error {
 	needsCommit := last.Commit != nil && j.isInGit(ctx)
 	told := ""
 	for time.Now().Before(deadline) {

@@ -10,12 +10,12 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/setup/bundlefile"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // rotationPlan is what `cluster rotate` will do. Its JSON is stable, and has no secret.
@@ -151,7 +151,7 @@ func (j *rotationJob) firstStage(reasons map[string]string) (first *rotation.Bun
 		return first, nil
 	case state != nil && len(names) > 0 && !sameSet(names, state.Secrets):
 		return nil, &statusError{exitRefused, fmt.Sprintf("the unfinished rotation of %s is of %s: finish it with %s",
-			f.Cluster, strings.Join(state.Secrets, ", "), commandline.OfRotation(f.UpgradeRequest).Inline())}
+			f.Cluster, strings.Join(state.Secrets, ", "), api.RotationCommand(f.UpgradeRequest).Inline())}
 	case state != nil:
 		return b, nil
 	case f.dropRetiredKeys && len(b.Accepted(rotation.EncryptionKey, true)) == 0:
@@ -217,10 +217,10 @@ func (p *rotationPlan) describeLeaks() {
 // checkBeginning finds what would stop the first pass, before any secret is stored (I12).
 func (j *rotationJob) checkBeginning(ctx context.Context, plan rollout.Plan) error {
 	for _, f := range plan.All() {
-		if f.Blocks != rollout.ScopeNote || f.Code == rollout.CodeNodeForeign {
+		if f.Blocks != finding.ScopeNote || f.Code == finding.CodeNodeForeign {
 			j.planned.refuse("%s", fitHintToRotation(f))
 		}
-		if f.Code == rollout.CodeNotCompared {
+		if f.Code == finding.CodeNotCompared {
 			j.planned.refuse("%s: %s. It may contain a secret, so rotate with `talosctl rotate-ca`, or update provision", f.Node, f.Text)
 		}
 	}
@@ -251,7 +251,7 @@ func (j *rotationJob) checkBeginning(ctx context.Context, plan rollout.Plan) err
 // checkOlderSnapshots counts snapshots that cannot be listed as needing a retired key (I14).
 func (j *rotationJob) checkOlderSnapshots(ctx context.Context) {
 	older, err := j.olderSnapshots(ctx)
-	areImplicit := !slices.ContainsFunc(older, func(s web.Snapshot) bool { return !s.Implicit })
+	areImplicit := !slices.ContainsFunc(older, func(s api.Snapshot) bool { return !s.Implicit })
 	take := advice.BackupTake.Of(j.flags.Cluster).Inline()
 
 	locations := make([]string, 0, len(older))
@@ -276,7 +276,7 @@ func (j *rotationJob) checkOlderSnapshots(ctx context.Context) {
 }
 
 // olderSnapshots returns the stored snapshots from before the latest rotation of the encryption key ended.
-func (j *rotationJob) olderSnapshots(ctx context.Context) (older []web.Snapshot, err error) {
+func (j *rotationJob) olderSnapshots(ctx context.Context) (older []api.Snapshot, err error) {
 	var retired time.Time
 	for _, r := range j.file.Bundle.Retired {
 		if r.EncryptionKey != "" {

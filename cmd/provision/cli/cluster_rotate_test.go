@@ -6,9 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func TestWhatStaysValidIncludesWhatTheHolderCanHaveRead(t *testing.T) {
@@ -32,7 +31,7 @@ func TestWhatStaysValidIncludesWhatTheHolderCanHaveRead(t *testing.T) {
 func TestI16ARotationIsRepeatedWithItsSelectionUntilThatIsStored(t *testing.T) {
 	t.Parallel()
 
-	shared := upgradeFlags{UpgradeRequest: web.UpgradeRequest{Cluster: "prod", Config: true, Retry: true, SingleNode: true}}
+	shared := upgradeFlags{UpgradeRequest: api.UpgradeRequest{Cluster: "prod", Config: true, Retry: true, SingleNode: true}}
 	for selection, flags := range map[string]rotateFlags{
 		"--secrets talos-ca,trustd-token": {upgradeFlags: shared, secrets: []string{rotation.TalosCA, rotation.TrustdToken}},
 		"--revert":                        {upgradeFlags: shared, revert: true},
@@ -67,7 +66,7 @@ func TestI24ARotationIsContinuedWithEveryFlagOfItsPasses(t *testing.T) {
 		if err := c.Flags().Set(name, value); err != nil {
 			t.Fatal(err)
 		}
-		if flags := commandline.OfRotation(f.UpgradeRequest).Flags; !slices.Contains(flags, "--"+name) {
+		if flags := api.RotationCommand(f.UpgradeRequest).Flags; !slices.Contains(flags, "--"+name) {
 			t.Errorf("%q lacks --%s", flags, name)
 		}
 	}

@@ -9,22 +9,22 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/causes"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/backlog"
 	"github.com/talos-provision/provision/provisioner/status/condition"
-	"github.com/talos-provision/provision/provisioner/status/diagnosis"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // conditions returns those of a cluster, or of all.
-func (s *session) conditions(ctx context.Context, d client, cluster string) ([]web.Condition, error) {
+func (s *session) conditions(ctx context.Context, d daemonClient, cluster string) ([]api.Condition, error) {
 	all, err := d.Conditions(ctx, cluster)
 
 	return s.adaptConditions(d, all), err
 }
 
-func (s *session) adaptConditions(d client, all []web.Condition) []web.Condition {
+func (s *session) adaptConditions(d daemonClient, all []api.Condition) []api.Condition {
 	for i := range all {
 		if d.own() && s.cloneIsStale.Load() { // the remedies would follow from outdated files
 			all[i] = adviseOnlyPull(all[i])
@@ -35,11 +35,11 @@ func (s *session) adaptConditions(d client, all []web.Condition) []web.Condition
 	}
 
 	// Without a daemon, a line that has nothing to report would be on every screen.
-	return slices.DeleteFunc(all, func(c web.Condition) bool { return d.own() && len(c.Blockers) == 0 && c.Running == "" })
+	return slices.DeleteFunc(all, func(c api.Condition) bool { return d.own() && len(c.Blockers) == 0 && c.Running == "" })
 }
 
 // condition returns that of one cluster, or nil.
-func (s *session) condition(ctx context.Context, d client, cluster string) (*web.Condition, error) {
+func (s *session) condition(ctx context.Context, d daemonClient, cluster string) (*api.Condition, error) {
 	all, err := s.conditions(ctx, d, cluster)
 	if len(all) == 0 {
 		return nil, err
@@ -48,9 +48,9 @@ func (s *session) condition(ctx context.Context, d client, cluster string) (*web
 }
 
 // diagnose is condition after a new probe. A daemon that this token may only read gives its last one.
-func (s *session) diagnose(ctx context.Context, d client, cluster string) (*web.Condition, error) {
+func (s *session) diagnose(ctx context.Context, d daemonClient, cluster string) (*api.Condition, error) {
 	var (
-		c   web.Condition
+		c   api.Condition
 		err error
 	)
 
@@ -61,7 +61,7 @@ func (s *session) diagnose(ctx context.Context, d client, cluster string) (*web.
 		return s.condition(ctx, d, cluster)
 	}
 
-	if all := s.adaptConditions(d, []web.Condition{c}); len(all) > 0 {
+	if all := s.adaptConditions(d, []api.Condition{c}); len(all) > 0 {
 		return &all[0], nil
 	}
 
@@ -69,7 +69,7 @@ func (s *session) diagnose(ctx context.Context, d client, cluster string) (*web.
 }
 
 // diagnoseFailure lets a job that was refused or has failed end with the condition of its cluster. It returns err.
-func (s *session) diagnoseFailure(ctx context.Context, d client, err error) error {
+func (s *session) diagnoseFailure(ctx context.Context, d daemonClient, err error) error {
 	status, isStatus := errors.AsType[*statusError](err)
 	hasFailed := isStatus && (status.status == exitFailed || status.status == exitRefused)
 	if !hasFailed || s.asJSON || s.printsMarkdown() || ctx.Err() != nil {
@@ -77,7 +77,7 @@ func (s *session) diagnoseFailure(ctx context.Context, d client, err error) erro
 	}
 
 	c, _ := s.diagnose(ctx, d, s.flags.cluster) // the error of the job is what matters
-	if c == nil || len(c.Blockers) == 0 || c.Blockers[0].Cause == diagnosis.RolloutPending {
+	if c == nil || len(c.Blockers) == 0 || c.Blockers[0].Cause == causes.RolloutPending {
 		return err
 	}
 
@@ -113,7 +113,7 @@ func (s *session) formatStep(step advice.Step) string {
 }
 
 // conditionList words a condition for terminals and comments.
-func conditionList(c web.Condition, formatStep func(advice.Step) string) risk {
+func conditionList(c api.Condition, formatStep func(advice.Step) string) risk {
 	list := risk{heading: c.Headline()}
 	if !c.Since.IsZero() {
 		list.heading += ", since " + c.Since.Local().Format(time.DateTime)
@@ -166,7 +166,7 @@ func listSection(section condition.Section, formatStep func(advice.Step) string)
 }
 
 // printConditions ends with an empty line, unless there are none.
-func (s *session) printConditions(w io.Writer, all ...web.Condition) {
+func (s *session) printConditions(w io.Writer, all ...api.Condition) {
 	for i, c := range all {
 		list := conditionList(c, s.formatStep)
 		if len(list.lines) == 0 {
@@ -181,27 +181,27 @@ func (s *session) printConditions(w io.Writer, all ...web.Condition) {
 }
 
 // tellCondition ends a command that has changed the condition of its cluster. The command has succeeded even if that cannot be read.
-func (s *session) tellCondition(ctx context.Context, d client) {
+func (s *session) tellCondition(ctx context.Context, d daemonClient) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // the daemon of another command ends with its work
 	defer cancel()
-	if c, _ := s.condition(ctx, d, s.flags.cluster); c != nil && c.Status != web.ConditionUnknown {
+	if c, _ := s.condition(ctx, d, s.flags.cluster); c != nil && c.Status != api.ConditionUnknown {
 		s.printConditions(s.errOut, *c)
 	}
 }
 
 // adviseFromToday returns the hint that the last job has left on a node, or "" if the condition has newer advice.
-func adviseFromToday(n store.Node, h web.NodeHealth, c web.Condition, history []store.Past) string {
+func adviseFromToday(n store.Node, h api.NodeHealth, c api.Condition, history []store.Past) string {
 	_, hasCause := condition.FindCause(c, n.Name)
-	isRepeated := slices.ContainsFunc(c.Blockers, func(b web.Blocker) bool {
-		hasHint := b.Cause == diagnosis.InstallFailed && b.Step.Text == n.Hint
+	isRepeated := slices.ContainsFunc(c.Blockers, func(b api.Blocker) bool {
+		hasHint := b.Cause == causes.InstallFailed && b.Step.Text == n.Hint
 
-		return (b.Code == web.BlockerRolloutFailed || hasHint) && slices.Contains(b.Nodes, n.Name)
+		return (b.Code == api.BlockerRolloutFailed || hasHint) && slices.Contains(b.Nodes, n.Name)
 	})
 	if hasCause || isRepeated || n.Hint == "" || condition.IsOvercome(n, h, c) {
 		return ""
 	}
 
-	isOpen := slices.ContainsFunc(c.Blockers, func(b web.Blocker) bool { return b.Run == n.Run })
+	isOpen := slices.ContainsFunc(c.Blockers, func(b api.Blocker) bool { return b.Run == n.Run })
 	hasEnded := slices.ContainsFunc(history, func(past store.Past) bool {
 		return past.ID == n.Run && past.Upgrade && past.Outcome != store.PastRunning
 	})
@@ -214,7 +214,7 @@ func adviseFromToday(n store.Node, h web.NodeHealth, c web.Condition, history []
 
 // withAdviceOfToday leaves the nodes only those hints that the conditions neither have nor outdate.
 func (f fleetStatus) withAdviceOfToday(nodes []heldNode) []heldNode {
-	conditions := make(map[string]web.Condition, len(f.conditions))
+	conditions := make(map[string]api.Condition, len(f.conditions))
 	for _, c := range f.conditions {
 		conditions[c.Cluster] = c
 	}
@@ -236,8 +236,8 @@ func (f fleetStatus) withAdviceOfToday(nodes []heldNode) []heldNode {
 }
 
 // writeCondition adds a condition to a comment. It leaves out one that only repeats the rollouts of the plan.
-func writeCondition(text *strings.Builder, c *web.Condition) {
-	if c == nil || c.Status == web.ConditionOutOfSync {
+func writeCondition(text *strings.Builder, c *api.Condition) {
+	if c == nil || c.Status == api.ConditionOutOfSync {
 		return
 	}
 	list := conditionList(*c, advice.Step.String)

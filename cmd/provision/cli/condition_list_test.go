@@ -6,10 +6,9 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/status/condition"
-	"github.com/talos-provision/provision/provisioner/status/diagnosis"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func TestTheDiagnosisOf50NodesThatAreOffFitsOnOneScreen(t *testing.T) {
@@ -17,16 +16,16 @@ func TestTheDiagnosisOf50NodesThatAreOffFitsOnOneScreen(t *testing.T) {
 
 	const width, height = 80, 24
 
-	f := condition.Facts{Cluster: "prod", Health: web.ClusterHealth{Status: web.ClusterUnhealthy, Quorum: diagnosis.QuorumHeld}}
+	f := condition.Facts{Cluster: "prod", Health: api.ClusterHealth{Status: api.ClusterUnhealthy, Quorum: api.QuorumHeld}}
 	for i := range 1000 {
-		n := web.NodeStatus{Node: fmt.Sprintf("node-%04d", i), Health: web.NodeHealth{Status: lifecycle.Healthy, Member: true}}
+		n := api.NodeStatus{Node: fmt.Sprintf("node-%04d", i), Health: api.NodeHealth{Status: lifecycle.Healthy, Member: true}}
 		if i < 3 {
 			n.Health.Role = "controlplane"
 		}
 
 		if i%20 == 19 {
-			n.Health = web.NodeHealth{Status: lifecycle.Down, Reason: "PoweredOff", Power: "Off", Member: true}
-			f.Health.Findings = append(f.Health.Findings, web.HealthIssue{Code: "unreachable", Node: n.Node, Status: web.ClusterUnhealthy})
+			n.Health = api.NodeHealth{Status: lifecycle.Down, Reason: "PoweredOff", Power: "Off", Member: true}
+			f.Health.Findings = append(f.Health.Findings, api.HealthIssue{Code: "unreachable", Node: n.Node, Status: api.ClusterUnhealthy})
 		}
 
 		f.Nodes = append(f.Nodes, n)
@@ -54,7 +53,7 @@ func TestALineOfAConditionHasAtMostOneCommand(t *testing.T) {
 
 	hint := "check `talosctl services` and `talosctl dmesg`, then `kubectl get pods; true`; if that is fine, wait"
 	step := advice.Resume.Of("prod").Run().After(hint)
-	c := web.Condition{Blockers: []web.Blocker{{Summary: "it is ill", Step: step, Instead: []advice.Step{step.If("otherwise")}}}}
+	c := api.Condition{Blockers: []api.Blocker{{Summary: "it is ill", Step: step, Instead: []advice.Step{step.If("otherwise")}}}}
 
 	text := strings.Join(conditionList(c, advice.Step.String).lines, "\n")
 	for line := range strings.Lines(text) {

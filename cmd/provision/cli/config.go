@@ -11,10 +11,10 @@ import (
 
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/health"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func configCommand(a *app) *cobra.Command {
@@ -89,7 +89,7 @@ func (a *app) configDiff(ctx context.Context) error {
 }
 
 func configApplyCommand(a *app) *cobra.Command {
-	f := upgradeFlags{UpgradeRequest: web.UpgradeRequest{Config: true}}
+	f := upgradeFlags{UpgradeRequest: api.UpgradeRequest{Config: true}}
 	c := &cobra.Command{
 		Use:   "apply",
 		Short: "Apply the inventory's machine configs to the running nodes, one at a time",

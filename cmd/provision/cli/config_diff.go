@@ -13,10 +13,10 @@ import (
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/internal/wording/shown"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/status/health"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // The first characters of the lines of a diff that are no values.
@@ -172,8 +172,8 @@ func (s *session) refuseInvalid(diffs []health.ConfigDiff) error {
 
 // diffsForComment compares the machine configs of a plan in Markdown once more, for their values. The daemon's API has
 // none, so that its tokens open no config, and a plan from another process has only keys.
-func (s *session) diffsForComment(ctx context.Context, d client, p wholePlan) (diffs []health.ConfigDiff) {
-	configures := func(r web.Rollout) bool { return kinds.Of(r.Kind).Configures }
+func (s *session) diffsForComment(ctx context.Context, d daemonClient, p wholePlan) (diffs []health.ConfigDiff) {
+	configures := func(r api.Rollout) bool { return kinds.Of(r.Kind).Configures }
 	if !s.printsMarkdown() || !d.own() || !slices.ContainsFunc(p.Rollouts, configures) {
 		return nil
 	}

@@ -12,12 +12,13 @@ import (
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/job/outofband"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/status/health"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file answers `cluster health` and `bmc power status` from a daemon's probes, for an operator who has its token but
@@ -36,7 +37,7 @@ func (a *app) lacksKeys(err error) bool {
 }
 
 // withProbes calls ask with a running daemon. Without one, it returns cause.
-func (s *session) withProbes(ctx context.Context, cause error, ask func(*web.Client) error) error {
+func (s *session) withProbes(ctx context.Context, cause error, ask func(*client.Client) error) error {
 	remote, err := s.findDaemon(ctx, &s.config)
 	if err != nil || remote == nil {
 		if d, found := findDaemonElsewhere(&s.config); found {
@@ -53,7 +54,7 @@ func (s *session) withProbes(ctx context.Context, cause error, ask func(*web.Cli
 }
 
 // readProbedNodes returns the selected nodes of the daemon's inventory with their status.
-func (s *session) readProbedNodes(ctx context.Context, remote *web.Client) ([]web.NodeStatus, map[string]inventory.Node, error) {
+func (s *session) readProbedNodes(ctx context.Context, remote *client.Client) ([]api.NodeStatus, map[string]inventory.Node, error) {
 	fleet, err := remote.Fleet(ctx, "")
 	if err != nil {
 		return nil, nil, err
@@ -71,26 +72,26 @@ func (s *session) readProbedNodes(ctx context.Context, remote *web.Client) ([]we
 		byID[n.ID()] = n
 	}
 	statuses, err := remote.Statuses(ctx, s.flags.cluster)
-	return slices.DeleteFunc(statuses, func(n web.NodeStatus) bool { return byID[n.Cluster+"/"+n.Node].Name == "" }), byID, err
+	return slices.DeleteFunc(statuses, func(n api.NodeStatus) bool { return byID[n.Cluster+"/"+n.Node].Name == "" }), byID, err
 }
 
-func (s *session) showProbedHealth(ctx context.Context, remote *web.Client, patience time.Duration) error {
+func (s *session) showProbedHealth(ctx context.Context, remote *client.Client, patience time.Duration) error {
 	const pause = 3 * time.Second
 	deadline := time.Now().Add(patience)
 	var report health.Report
-	d := client{remote, remote}
+	d := daemonClient{remote, remote}
 	c, err := s.diagnose(ctx, d, s.flags.cluster)
 	if err != nil {
 		return err
 	}
 	s.meanwhile(func() string { return "waiting for the daemon's verdict" }, func() {
 		report, err = s.readProbedHealth(ctx, remote)
-		for err == nil && report.Status != health.Healthy && time.Until(deadline) > pause {
+		for err == nil && report.Status != verdict.Healthy && time.Until(deadline) > pause {
 			if err = clock.Sleep(ctx, pause); err == nil {
 				report, err = s.readProbedHealth(ctx, remote)
 			}
 		}
-		if err != nil || report.Status != health.Healthy {
+		if err != nil || report.Status != verdict.Healthy {
 			return
 		}
 		// The last comparison may be minutes old. It must do for a token that may only read.
@@ -111,7 +112,7 @@ func (s *session) showProbedHealth(ctx context.Context, remote *web.Client, pati
 	return s.concludeHealth(diagnosedReport{Report: report, Condition: c}.withStepsAsHints())
 }
 
-func (s *session) readProbedHealth(ctx context.Context, remote *web.Client) (health.Report, error) {
+func (s *session) readProbedHealth(ctx context.Context, remote *client.Client) (health.Report, error) {
 	statuses, _, err := s.readProbedNodes(ctx, remote)
 	if err != nil {
 		return health.Report{}, err
@@ -120,12 +121,12 @@ func (s *session) readProbedHealth(ctx context.Context, remote *web.Client) (hea
 	if err != nil {
 		return health.Report{}, err
 	}
-	judged := web.ClusterHealth{Status: web.ClusterUnknown}
+	judged := api.ClusterHealth{Status: api.ClusterUnknown}
 	if len(verdicts) > 0 {
 		judged = verdicts[0]
 	}
 	comparisons, err := remote.Comparisons(ctx)
-	var unmanaged []web.UnmanagedMember
+	var unmanaged []api.UnmanagedMember
 	for _, c := range comparisons {
 		if c.Cluster == s.flags.cluster && !s.picks() {
 			unmanaged = c.Unmanaged
@@ -135,28 +136,28 @@ func (s *session) readProbedHealth(ctx context.Context, remote *web.Client) (hea
 }
 
 // reportProbes gives the daemon's verdict the form of the command's own. It covers the cluster and these nodes.
-func reportProbes(cluster string, judged web.ClusterHealth, statuses []web.NodeStatus, unmanaged []web.UnmanagedMember) health.Report {
-	report := health.Report{Cluster: cluster, Status: health.Status(judged.Status), Nodes: []health.Node{}, Unmanaged: unmanaged}
+func reportProbes(cluster string, judged api.ClusterHealth, statuses []api.NodeStatus, unmanaged []api.UnmanagedMember) health.Report {
+	report := health.Report{Cluster: cluster, Status: verdict.Status(judged.Status), Nodes: []health.Node{}, Unmanaged: unmanaged}
 	for _, issue := range judged.Findings {
-		isSelected := slices.ContainsFunc(statuses, func(n web.NodeStatus) bool { return n.Node == issue.Node })
+		isSelected := slices.ContainsFunc(statuses, func(n api.NodeStatus) bool { return n.Node == issue.Node })
 		if issue.Node == "" || isSelected {
-			report.Findings = append(report.Findings, health.Finding{
-				Code: verdict.Code(issue.Code), Status: health.Status(issue.Status), Node: issue.Node, Subject: issue.Subject, Text: issue.Text, Hint: issue.Hint,
+			report.Findings = append(report.Findings, verdict.Finding{
+				Code: verdict.Code(issue.Code), Status: verdict.Status(issue.Status), Node: issue.Node, Subject: issue.Subject, Text: issue.Text, Hint: issue.Hint,
 			})
 		}
 	}
 	if len(report.Findings) < len(judged.Findings) {
 		report.Status = verdict.StatusOf(report.Findings)
 	}
-	if judged.Status == web.ClusterProgressing {
-		report.Status = health.Unknown
-		report.Findings = append(report.Findings, health.Finding{
-			Code: "health", Status: health.Unknown, Text: "a job is changing the cluster, and the daemon has found nothing else wrong; it judges the job's nodes when they are done",
+	if judged.Status == api.ClusterProgressing {
+		report.Status = verdict.Unknown
+		report.Findings = append(report.Findings, verdict.Finding{
+			Code: "health", Status: verdict.Unknown, Text: "a job is changing the cluster, and the daemon has found nothing else wrong; it judges the job's nodes when they are done",
 			Hint: advice.Status.Of(cluster).Inline() + " shows the progress",
 		})
 	}
 	for _, size := range judged.Etcd {
-		report.Etcd = append(report.Etcd, health.Database(size))
+		report.Etcd = append(report.Etcd, verdict.Database(size))
 	}
 	for _, c := range judged.Certificates {
 		report.Certificates = append(report.Certificates, talos.Certificate{Name: c.Name, NotAfter: c.NotAfter})
@@ -167,37 +168,37 @@ func reportProbes(cluster string, judged web.ClusterHealth, statuses []web.NodeS
 		}
 	}
 	report.Drifted = len(unmanaged) > 0 || slices.ContainsFunc(report.Nodes, func(n health.Node) bool { return len(n.Drift) > 0 })
-	report.Check.Passed = report.Status == health.Healthy
+	report.Check.Passed = report.Status == verdict.Healthy
 	report.Healthy = report.Check.Passed && !report.Drifted && len(ailing(report.Nodes)) == 0
 	return report
 }
 
 // markSilentNodes overrules the probes of the nodes that a newer comparison could not reach (I14).
-func markSilentNodes(report *health.Report, fresh web.Comparison) {
+func markSilentNodes(report *health.Report, fresh api.Comparison) {
 	for i, n := range report.Nodes {
-		hasAnswered := slices.ContainsFunc(fresh.Running, func(r web.RunningNode) bool { return r.Node == n.Node })
+		hasAnswered := slices.ContainsFunc(fresh.Running, func(r api.RunningNode) bool { return r.Node == n.Node })
 		if hasAnswered || !n.Ready || len(fresh.Unknown) == 0 {
 			continue
 		}
 		report.Nodes[i].Problems = []string{"it was healthy at its last probe, but the daemon got no response just now"}
 		report.Healthy = false
-		if report.Status == health.Healthy {
-			report.Status = health.Unknown
+		if report.Status == verdict.Healthy {
+			report.Status = verdict.Unknown
 		}
 	}
 }
 
-func reportProbedNode(status web.NodeStatus) health.Node {
+func reportProbedNode(status api.NodeStatus) health.Node {
 	h := status.Health
 	n := health.Node{Node: status.Node, Host: h.Address, Role: h.Role, Version: h.TalosVersion, Ready: h.Status == lifecycle.Healthy}
 	if !n.Ready {
 		n.Problems = append(n.Problems, h.Message)
 	}
 	switch status.Sync.Status {
-	case web.OutOfSync:
+	case api.OutOfSync:
 		n.Drift = []string{status.Sync.Message}
 		n.Problems = append(n.Problems, status.Sync.Message)
-	case web.SyncUnknown:
+	case api.SyncUnknown:
 		n.Config = &health.ConfigDiff{Node: status.Node, Unknown: status.Sync.Message}
 		if n.Ready {
 			n.Problems = append(n.Problems, "it may be out of sync: "+status.Sync.Message)
@@ -208,12 +209,12 @@ func reportProbedNode(status web.NodeStatus) health.Node {
 }
 
 // readProbedPower returns a result for each selected node.
-func (s *session) readProbedPower(ctx context.Context, remote *web.Client) (*bmcRun, error) {
+func (s *session) readProbedPower(ctx context.Context, remote *client.Client) (*bmcRun, error) {
 	statuses, nodes, err := s.readProbedNodes(ctx, remote)
 	if err != nil {
 		return nil, err
 	}
-	if i := slices.IndexFunc(statuses, func(n web.NodeStatus) bool { return !n.Health.Checked.IsZero() }); i >= 0 {
+	if i := slices.IndexFunc(statuses, func(n api.NodeStatus) bool { return !n.Health.Checked.IsZero() }); i >= 0 {
 		say(s.errOut, "They are %s old.\n", age(statuses[i].Health.Checked, time.Now()))
 	}
 	say(s.errOut, "A node whose Talos responds counts as on, so this does not test the BMC login. For that, %s\n", s.adviseBMCHost())

@@ -11,11 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
-	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/condition"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func describeCommand(a *app) *cobra.Command {
@@ -60,7 +59,7 @@ func (a *app) describeNode(ctx context.Context, name string, parts bool) error {
 			return err
 		}}
 	}
-	return s.withDaemon(ctx, n, func(ctx context.Context, d client) error {
+	return s.withDaemon(ctx, n, func(ctx context.Context, d daemonClient) error {
 		cluster, node, err := s.findNode(ctx, d, name)
 		if err != nil {
 			return err
@@ -91,13 +90,13 @@ func (a *app) describeNode(ctx context.Context, name string, parts bool) error {
 }
 
 // withoutOutdatedAdvice leaves a node the same hints as status does.
-func (s *session) withoutOutdatedAdvice(ctx context.Context, d client, detail web.NodeDetail) web.NodeDetail {
-	c := *cmp.Or(detail.Condition, &web.Condition{})
+func (s *session) withoutOutdatedAdvice(ctx context.Context, d daemonClient, detail api.NodeDetail) api.NodeDetail {
+	c := *cmp.Or(detail.Condition, &api.Condition{})
 
 	if r := detail.Record; r != nil && r.Hint != "" {
 		history, _ := d.History(ctx, detail.Cluster) // it only refines a hint
 		detail.Record = new(*r)
-		detail.Record.Hint = adviseFromToday(*r, *cmp.Or(detail.Health, &web.NodeHealth{}), c, history)
+		detail.Record.Hint = adviseFromToday(*r, *cmp.Or(detail.Health, &api.NodeHealth{}), c, history)
 	}
 	if detail.Health != nil && condition.ExplainsHealth(c) {
 		detail.Health = new(*detail.Health)
@@ -108,7 +107,7 @@ func (s *session) withoutOutdatedAdvice(ctx context.Context, d client, detail we
 }
 
 // findNode returns the one node that NODE or CLUSTER/NODE means.
-func (s *session) findNode(ctx context.Context, d client, name string) (cluster, node string, err error) {
+func (s *session) findNode(ctx context.Context, d daemonClient, name string) (cluster, node string, err error) {
 	ids, err := s.knownNodes(ctx, d)
 	if err != nil {
 		return "", "", err
@@ -128,7 +127,7 @@ func (s *session) findNode(ctx context.Context, d client, name string) (cluster,
 }
 
 // knownNodes returns CLUSTER/NODE for each node in the daemon's inventory or state, sorted.
-func (s *session) knownNodes(ctx context.Context, d client) ([]string, error) {
+func (s *session) knownNodes(ctx context.Context, d daemonClient) ([]string, error) {
 	records, err := d.Nodes(ctx, s.flags.cluster)
 	if err != nil {
 		return nil, err
@@ -155,7 +154,7 @@ func (s *session) knownNodes(ctx context.Context, d client) ([]string, error) {
 }
 
 // printDetail prints the error and its remedy last, so that they stay on the screen.
-func printDetail(w io.Writer, d web.NodeDetail) error {
+func printDetail(w io.Writer, d api.NodeDetail) error {
 	if err := bareTable(w, detailRows(d)); err != nil {
 		return err
 	}
@@ -178,7 +177,7 @@ func printDetail(w io.Writer, d web.NodeDetail) error {
 			say(w, "  %s\n", line)
 		}
 	}
-	if r := d.Record; r != nil && (r.Error != "" || r.Hint != "") && r.Cause != string(install.CauseStaleEtcd) {
+	if r := d.Record; r != nil && (r.Error != "" || r.Hint != "") && r.Cause != string(api.CauseStaleEtcd) {
 		if d.StaleEtcd != nil {
 			r.Hint = "" // that of an earlier job may advise a power-on
 		}
@@ -192,9 +191,9 @@ func printDetail(w io.Writer, d web.NodeDetail) error {
 
 // detailRows returns the known values of a node with their labels. What the machine has reported comes
 // before what the inventory says.
-func detailRows(d web.NodeDetail) [][]string {
-	r, listed := cmp.Or(d.Record, &store.Node{}), cmp.Or(d.Inventory, &web.InventoryNode{File: "not in the inventory"})
-	state, hold := jobWithoutRecord(d.Health != nil && d.Health.Reason == web.ReasonRemoved || d.Hold != nil && d.Hold.Removed), ""
+func detailRows(d api.NodeDetail) [][]string {
+	r, listed := cmp.Or(d.Record, &store.Node{}), cmp.Or(d.Inventory, &api.InventoryNode{File: "not in the inventory"})
+	state, hold := jobWithoutRecord(d.Health != nil && d.Health.Reason == api.ReasonRemoved || d.Hold != nil && d.Hold.Removed), ""
 	if r.State != "" {
 		state = r.State + " since " + r.Since.Local().Format(time.DateTime)
 	}
@@ -252,7 +251,7 @@ func reportedMACs(macs, listed []string) string {
 	return reported(strings.Join(macs, ", "), strings.Join(listed, ", "))
 }
 
-func printHardware(w io.Writer, t web.Table, source string) error {
+func printHardware(w io.Writer, t api.Table, source string) error {
 	if len(t.Rows) == 0 {
 		return tell(w, "\n%s: %s reported none.\n", t.Title, source)
 	}

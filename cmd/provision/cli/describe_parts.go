@@ -4,11 +4,11 @@ import (
 	"context"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // describeWithParts prints a node, and what its BMC shows of the machine.
-func (s *session) describeWithParts(ctx context.Context, d client, detail web.NodeDetail) error {
+func (s *session) describeWithParts(ctx context.Context, d daemonClient, detail api.NodeDetail) error {
 	if !s.asJSON { // the BMC takes long, and may fail
 		if err := printDetail(s.out, detail); err != nil {
 			return err
@@ -20,11 +20,11 @@ func (s *session) describeWithParts(ctx context.Context, d client, detail web.No
 	}
 	if s.asJSON {
 		return s.printJSON(struct {
-			web.NodeDetail
+			api.NodeDetail
 			Hardware bmc.Parts `json:"hardware"`
 		}{detail, parts})
 	}
-	for _, t := range web.PartsTables(parts) {
+	for _, t := range api.PartsTables(parts) {
 		if len(t.Rows) == 0 { // it may hide them, or lack a licence for them (I14)
 			say(s.out, "\n%s: unknown, because the BMC does not list any.\n", t.Title)
 			continue

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func TestDescribeShowsTheInventorysValuesOnlyForAReplacedPart(t *testing.T) {
@@ -28,7 +28,7 @@ func TestDescribeShowsTheInventorysValuesOnlyForAReplacedPart(t *testing.T) {
 		"one NIC with hyphens": {"MACs:", identity.Facts{MACs: []string{"0C-C4-7A-00-00-06"}}, "0C-C4-7A-00-00-06", false},
 		"the other byte order": {"UUID:", identity.Facts{UUID: identity.SwapUUID(oldUUID)}, identity.SwapUUID(oldUUID), false},
 	} {
-		rows := detailRows(web.NodeDetail{Record: &store.Node{Facts: seen}, Inventory: &web.InventoryNode{Facts: tc.listed}})
+		rows := detailRows(api.NodeDetail{Record: &store.Node{Facts: seen}, Inventory: &api.InventoryNode{Facts: tc.listed}})
 		row := rows[slices.IndexFunc(rows, func(row []string) bool { return row[0] == tc.label })]
 		if shown := strings.Contains(row[1], tc.value); shown != tc.shown {
 			t.Errorf("%s: the row %q shows %s: %t, want %t", name, row, tc.value, shown, tc.shown)

@@ -18,6 +18,7 @@ import (
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/daemon/host"
+	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/setup/doctor"
 )
 
@@ -165,7 +166,7 @@ func (s *session) checkInventory(o *doctor.Options) (_ []doctor.Finding, cluster
 			o.Schematics = append(o.Schematics, n.SchematicID)
 		}
 		if n.BMC.Address != "" {
-			o.BMCs = append(o.BMCs, doctor.BMC{Node: n.ID(), Config: host.BMC(n)})
+			o.BMCs = append(o.BMCs, doctor.BMC{Node: n.ID(), Config: power.ConfigOf(n)})
 		}
 	}
 	finding.Message = fmt.Sprintf("%s, %d with a BMC address", english.Plural(len(nodes), "node", ""), len(o.BMCs))

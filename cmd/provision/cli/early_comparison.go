@@ -5,7 +5,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // earlyComparison is a daemon that compares and probes a cluster while it plans the installation. All then wait for a silent
@@ -14,7 +14,7 @@ type earlyComparison struct {
 	daemonAPI
 	cancel     context.CancelFunc
 	running    sync.WaitGroup
-	comparison web.Comparison
+	comparison api.Comparison
 	err        error
 }
 
@@ -27,18 +27,18 @@ func startComparison(ctx context.Context, d daemonAPI, cluster string) *earlyCom
 }
 
 // Compare returns the result of the request that has already begun.
-func (e *earlyComparison) Compare(context.Context, string) (web.Comparison, error) {
+func (e *earlyComparison) Compare(context.Context, string) (api.Comparison, error) {
 	e.running.Wait()
 	return e.comparison, e.err
 }
 
 // Diagnose returns the condition after the probe and the comparison that have already begun.
-func (e *earlyComparison) Diagnose(ctx context.Context, cluster string) (web.Condition, error) {
+func (e *earlyComparison) Diagnose(ctx context.Context, cluster string) (api.Condition, error) {
 	e.running.Wait()
 
 	all, err := e.Conditions(ctx, cluster)
 	if len(all) == 0 {
-		return web.Condition{}, cmp.Or[error](err, web.ErrNotFound)
+		return api.Condition{}, cmp.Or[error](err, api.ErrNotFound)
 	}
 
 	return all[0], err

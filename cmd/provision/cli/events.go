@@ -5,9 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func eventsCommand(a *app) *cobra.Command {
@@ -55,11 +55,11 @@ func (a *app) events(ctx context.Context, follow bool) error {
 
 // eachEvent calls show with each event.
 func (s *session) eachEvent(ctx context.Context, follow bool, show func(store.Event)) error {
-	return s.withDaemon(ctx, need{duty: daemon.Reads}, func(ctx context.Context, d client) error {
+	return s.withDaemon(ctx, need{duty: daemon.Reads}, func(ctx context.Context, d daemonClient) error {
 		if follow && d.own() && !s.config.SharesState() {
 			return &statusError{exitFailed, "there is no daemon and no job to follow: omit --follow to see the events so far"}
 		}
-		err := s.labelsOf(d).streamEvents(ctx, web.StreamOptions{Follow: follow, Cluster: s.flags.cluster}, func(e web.Event) error {
+		err := s.labelsOf(d).streamEvents(ctx, api.StreamOptions{Follow: follow, Cluster: s.flags.cluster}, func(e api.Event) error {
 			show(e.Event)
 			return nil
 		})

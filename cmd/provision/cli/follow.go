@@ -8,8 +8,8 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/board"
 	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // work is a job that a daemon has begun.
@@ -17,7 +17,7 @@ type work struct {
 	// lead replaces all other fields for work that consists of several jobs, which it follows itself.
 	lead   func(context.Context) error
 	name   string // for messages
-	events web.StreamOptions
+	events api.StreamOptions
 	// wait returns when the work has ended.
 	wait func(context.Context) error
 	// board is nil if runJob shows the events as lines.
@@ -25,7 +25,7 @@ type work struct {
 }
 
 // viewOf describes the work of a daemon for the screen.
-func viewOf(d client, title string, began time.Time, nodes []board.Node) view {
+func viewOf(d daemonClient, title string, began time.Time, nodes []board.Node) view {
 	if !d.own() {
 		title += ", in the daemon"
 	}
@@ -34,7 +34,7 @@ func viewOf(d client, title string, began time.Time, nodes []board.Node) view {
 
 // follow shows the events of work until it has ended. If ctx ends, the command's own daemon interrupts
 // the work. Any other daemon continues it, and the error says how to see it again.
-func (s *session) follow(ctx context.Context, d client, w work) error {
+func (s *session) follow(ctx context.Context, d daemonClient, w work) error {
 	streaming := ctx
 	if d.own() {
 		defer outliveTerminal()()
@@ -43,7 +43,7 @@ func (s *session) follow(ctx context.Context, d client, w work) error {
 	labels := s.labelsOf(d)
 	stream := func(ctx context.Context, follow bool) error {
 		w.events.Follow = follow
-		return labels.streamEvents(ctx, w.events, func(e web.Event) error {
+		return labels.streamEvents(ctx, w.events, func(e api.Event) error {
 			w.events.After = e.Seq
 			if s.asJSON && e.Run == "" && e.Node == "" { // such as a suspension. Scripts take the last event for the end of the work
 				say(s.errOut, "%s\n", e.Message)
@@ -77,7 +77,7 @@ func (s *session) follow(ctx context.Context, d client, w work) error {
 }
 
 // reportDetached asks the daemon once more, because the wait for a job is silent about a daemon that has gone away.
-func (s *session) reportDetached(ctx context.Context, d client, w work) error {
+func (s *session) reportDetached(ctx context.Context, d daemonClient, w work) error {
 	const patience = 5 * time.Second
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	defer cancel()

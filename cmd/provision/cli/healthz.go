@@ -7,7 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 )
 
 // healthzCommand is for the health checks of containers that have no other HTTP client.
@@ -43,23 +44,23 @@ func (a *app) healthz(ctx context.Context, ready bool) error {
 	if err != nil {
 		return err
 	}
-	client, err := c.Remote()
+	remote, err := c.Remote()
 	if err != nil {
 		return err
 	}
-	if client == nil {
+	if remote == nil {
 		s := &session{app: a, config: c}
 		if others, _ := s.findOtherDaemons(); len(others) > 0 && !exists(c.Socket()) {
 			return s.explainNoDaemon()
 		}
-		if client, err = web.NewClient(web.Endpoint{Socket: c.Socket()}); err != nil {
+		if remote, err = client.New(client.Endpoint{Socket: c.Socket()}); err != nil {
 			return usageError("%v", err)
 		}
 	}
-	defer client.Close()
-	ask := client.Alive
+	defer remote.Close()
+	ask := remote.Alive
 	if ready {
-		ask = client.Ready
+		ask = remote.Ready
 	}
 	health, err := ask(ctx)
 	switch {
@@ -77,11 +78,11 @@ func (a *app) healthz(ctx context.Context, ready bool) error {
 	return nil
 }
 
-func (a *app) printHealth(health web.Health, asJSON bool) error {
+func (a *app) printHealth(health api.Health, asJSON bool) error {
 	if asJSON {
 		return a.printJSON(health)
 	}
-	return tableOf(a.out, []string{"CHECK", "STATE", "WHAT"}, health.Checks, func(check web.Check) []string {
+	return tableOf(a.out, []string{"CHECK", "STATE", "WHAT"}, health.Checks, func(check api.Check) []string {
 		verdict := "ok"
 		if !check.OK {
 			verdict = "not ok"

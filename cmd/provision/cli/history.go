@@ -32,7 +32,7 @@ func (a *app) history(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	past, err := askDaemon(ctx, s, func(d client) ([]store.Past, error) { return d.History(ctx, a.flags.cluster) })
+	past, err := askDaemon(ctx, s, func(d daemonClient) ([]store.Past, error) { return d.History(ctx, a.flags.cluster) })
 	if err != nil {
 		return err
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/talos-provision/provision/internal/system/sudo"
 	"github.com/talos-provision/provision/internal/wording/shown"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func holdCommand(a *app) *cobra.Command {
@@ -42,7 +42,7 @@ after confirmation. The machine itself continues to run.` + exitOfState,
 			if reason == "" {
 				return usageError("a hold needs a reason: --reason TEXT")
 			}
-			return a.changeHolds(cmd.Context(), (*session).withDaemon, "is held", func(d client, node string) error {
+			return a.changeHolds(cmd.Context(), (*session).withDaemon, "is held", func(d daemonClient, node string) error {
 				_, err := d.Hold(cmd.Context(), a.flags.cluster, node, reason)
 				return err
 			})
@@ -61,7 +61,7 @@ func releaseCommand(a *app) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			// A rollout may be waiting for this node, so it matters which commit the daemon has.
-			return a.changeHolds(cmd.Context(), (*session).withInventory, "is released", func(d client, node string) error {
+			return a.changeHolds(cmd.Context(), (*session).withInventory, "is released", func(d daemonClient, node string) error {
 				return d.Release(cmd.Context(), a.flags.cluster, node)
 			})
 		},
@@ -69,11 +69,11 @@ func releaseCommand(a *app) *cobra.Command {
 }
 
 // connector is withDaemon or withInventory.
-type connector func(*session, context.Context, need, func(context.Context, client) error) error
+type connector func(*session, context.Context, need, func(context.Context, daemonClient) error) error
 
 // changeHolds sets or ends the holds of the named nodes. After each node, it prints the node's name
 // and done.
-func (a *app) changeHolds(ctx context.Context, connect connector, done string, change func(d client, node string) error) error {
+func (a *app) changeHolds(ctx context.Context, connect connector, done string, change func(d daemonClient, node string) error) error {
 	s, err := a.openForCluster(ctx)
 	if err != nil {
 		return err
@@ -87,7 +87,7 @@ func (a *app) changeHolds(ctx context.Context, connect connector, done string, c
 		}
 		return err
 	}
-	return connect(s, ctx, need{duty: daemon.Holds, read: read}, func(_ context.Context, d client) error {
+	return connect(s, ctx, need{duty: daemon.Holds, read: read}, func(_ context.Context, d daemonClient) error {
 		names, err := s.namesToHold(hostlist, read)
 		if err != nil {
 			return err
@@ -96,7 +96,7 @@ func (a *app) changeHolds(ctx context.Context, connect connector, done string, c
 			names = []string{hostlist}
 		}
 		for _, name := range names {
-			if err := change(d, name); errors.Is(err, web.ErrNotFound) {
+			if err := change(d, name); errors.Is(err, api.ErrNotFound) {
 				return cmp.Or(unlisted, err)
 			} else if err != nil {
 				return err
@@ -136,7 +136,7 @@ func (a *app) listHolds(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ask := func(d client) ([]store.Hold, error) { return d.Holds(ctx) }
+	ask := func(d daemonClient) ([]store.Hold, error) { return d.Holds(ctx) }
 	holds, err := askDaemon(ctx, s, ask)
 	if err == nil && slices.ContainsFunc(holds, func(h store.Hold) bool { return h.Removed }) && s.readTreeFor(fleetStatus{nodes: withHolds(nil, holds)}) {
 		holds, err = askDaemon(ctx, s, ask)

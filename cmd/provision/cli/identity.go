@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/backup/agekeys"
 	"github.com/talos-provision/provision/provisioner/setup/sops"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // addIdentity adds --identity to a command that decrypts a snapshot.
@@ -95,11 +95,11 @@ func (a *app) newUnlocker(ctx context.Context) *agekeys.Unlocker {
 const maxUnlocks = 10
 
 // unlocking repeats a request for as long as it returns age headers that an identity of this command unwraps.
-func (a *app) unlocking(ctx context.Context, keys *agekeys.Unlocker, request func(web.Identities) (locked []web.AgeHeader)) {
+func (a *app) unlocking(ctx context.Context, keys *agekeys.Unlocker, request func(api.Identities) (locked []api.AgeHeader)) {
 	warned := map[string]bool{}
 	for round, again := 0, true; again && round < maxUnlocks; round++ {
 		again = false
-		for _, locked := range request(web.Identities(keys.Shared())) {
+		for _, locked := range request(api.Identities(keys.Shared())) {
 			var header agekeys.Header
 			for _, stanza := range locked.Stanzas {
 				body, _ := hex.DecodeString(stanza.Body) // no identity unwraps an invalid one

@@ -21,6 +21,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/bmcaddr"
 	"github.com/talos-provision/provision/provisioner/daemon/host"
+	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/setup/discovery"
 )
 
@@ -191,7 +192,7 @@ func (s *session) findHeldNodes(ctx context.Context) map[string]bool {
 	if len(s.tree.Nodes) == 0 {
 		return held
 	}
-	err := s.withDaemon(ctx, optionalState, func(ctx context.Context, d client) error {
+	err := s.withDaemon(ctx, optionalState, func(ctx context.Context, d daemonClient) error {
 		known, err := d.Machines(ctx)
 		if err != nil {
 			return err
@@ -228,7 +229,9 @@ func (s *session) scanBMCs(ctx context.Context, f discoverFlags) (seen []discove
 			}
 			return f.completion.watch(n, client), nil
 		},
-		ReadKey: func(ctx context.Context, n inventory.Node) (string, error) { return o.BMCs.ReadKey(ctx, host.BMC(n)) },
+		ReadKey: func(ctx context.Context, n inventory.Node) (string, error) {
+			return o.BMCs.ReadKey(ctx, power.ConfigOf(n))
+		},
 	}
 	if f.pin && f.write {
 		if err := s.takeChangedKeys(ctx, scanner, f, jobs); err != nil {

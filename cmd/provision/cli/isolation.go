@@ -65,7 +65,7 @@ func (s *session) checkLeasedAddresses(duty daemon.Duty) error {
 
 // suspendBrokenCluster makes a stop last (I19). Its own suspension ends when the inventory no longer has the values that
 // it was stopped with, so the correction of an error would end it.
-func (s *session) suspendBrokenCluster(ctx context.Context, d client) error {
+func (s *session) suspendBrokenCluster(ctx context.Context, d daemonClient) error {
 	read := s.tolerated.Load()
 	if read == nil || read.Allows(isolation.Clusters, s.namedNodes(s.tree)) {
 		return nil

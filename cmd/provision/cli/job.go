@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // jobCommand adapts a rollout, a removal, a wipe, a restore or a rotation to runJob. A value serves one command.
@@ -24,7 +24,7 @@ type jobCommand interface {
 }
 
 // runJob shows a plan, asks the operator, and follows the job that the daemon starts. With --dry-run, it only shows the plan.
-func (s *session) runJob(ctx context.Context, d client, job jobCommand) (err error) {
+func (s *session) runJob(ctx context.Context, d daemonClient, job jobCommand) (err error) {
 	s.tellLooking(job.subject())
 	if err := job.plan(ctx); err != nil {
 		return planError(ctx, err)
@@ -56,7 +56,7 @@ func (s *session) runJob(ctx context.Context, d client, job jobCommand) (err err
 }
 
 // runRepeatableJob is runJob for a job that the same command continues.
-func (s *session) runRepeatableJob(ctx context.Context, d client, job jobCommand) error {
+func (s *session) runRepeatableJob(ctx context.Context, d daemonClient, job jobCommand) error {
 	if err := s.runJob(ctx, d, job); err != nil || s.flags.dryRun {
 		return err
 	}
@@ -66,7 +66,7 @@ func (s *session) runRepeatableJob(ctx context.Context, d client, job jobCommand
 
 // warnOfLeftSuspensions follows a finished job. A stop or a failure of an earlier attempt has suspended the cluster, and only
 // resume lifts that (I19).
-func (s *session) warnOfLeftSuspensions(ctx context.Context, d client) {
+func (s *session) warnOfLeftSuspensions(ctx context.Context, d daemonClient) {
 	if s.liftsSuspensions {
 		return
 	}
@@ -79,7 +79,7 @@ func (s *session) warnOfLeftSuspensions(ctx context.Context, d client) {
 }
 
 // tellObstacles ends a plan.
-func tellObstacles(out io.Writer, notes []string, refusals []web.Obstacle) {
+func tellObstacles(out io.Writer, notes []string, refusals []api.Obstacle) {
 	for _, note := range notes {
 		say(out, "\n%s\n", note)
 	}
@@ -92,7 +92,7 @@ func tellObstacles(out io.Writer, notes []string, refusals []web.Obstacle) {
 }
 
 // refusedStatus returns an error with the exit status of a plan that has refusals, or nil.
-func refusedStatus(refusals []web.Obstacle) error {
+func refusedStatus(refusals []api.Obstacle) error {
 	if len(refusals) == 0 {
 		return nil
 	}
@@ -106,11 +106,11 @@ func refusedStatus(refusals []web.Obstacle) error {
 // outcomeStatus returns an error with the exit status of a job that has ended. again says how to continue after an interruption.
 func outcomeStatus(outcome, message, again string) error {
 	switch outcome {
-	case web.UpgradeDone:
+	case api.UpgradeDone:
 		return nil
-	case web.UpgradeRefused:
+	case api.UpgradeRefused:
 		return &statusError{exitRefused, message}
-	case web.UpgradeFailed:
+	case api.UpgradeFailed:
 		return &statusError{exitFailed, message}
 	}
 	return &statusError{exitInterrupted, "interrupted: " + again}
@@ -119,7 +119,7 @@ func outcomeStatus(outcome, message, again string) error {
 // rerunStatus is outcomeStatus for a job that the same command continues.
 func rerunStatus(outcome, message string) error {
 	const again = "run it again to continue"
-	if outcome == web.UpgradeFailed {
+	if outcome == api.UpgradeFailed {
 		message = strings.TrimSpace(message) + "; when that is fixed, " + again
 	}
 	return outcomeStatus(outcome, message, again)

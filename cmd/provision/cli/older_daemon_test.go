@@ -9,7 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 )
 
 // serveOlderDaemon returns the URL of a daemon that tells no revision. It has only the routes in answers, and must get no order.
@@ -24,7 +25,7 @@ func serveOlderDaemon(t *testing.T, version string, answers map[string]string) s
 		w.Header().Set("Content-Type", "application/json")
 		w.Header().Set("Provision-Version", version)
 
-		answer, found := answers[strings.TrimPrefix(r.URL.Path, web.Prefix)]
+		answer, found := answers[strings.TrimPrefix(r.URL.Path, api.Prefix)]
 		if !found {
 			w.WriteHeader(http.StatusNotFound)
 			answer = `{"code": "not found", "error": "there is nothing here"}`
@@ -36,10 +37,10 @@ func serveOlderDaemon(t *testing.T, version string, answers map[string]string) s
 	return server.URL
 }
 
-func connectTo(t *testing.T, url string) *web.Client {
+func connectTo(t *testing.T, url string) *client.Client {
 	t.Helper()
 
-	c, err := web.NewClient(web.Endpoint{URL: url})
+	c, err := client.New(client.Endpoint{URL: url})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,10 +75,10 @@ func TestAnOlderDaemonGetsNoOrderAndItsAnswersAreNotBelieved(t *testing.T) {
 	_, errKeys := c.Conditions(t.Context(), "")
 	_, errRoute := c.Machines(t.Context())
 	_, errOrder := c.Hold(t.Context(), "prod", "node-01", "fans")
-	errStream := c.StreamEvents(t.Context(), web.StreamOptions{Follow: true}, nil)
+	errStream := c.StreamEvents(t.Context(), api.StreamOptions{Follow: true}, nil)
 
 	for what, err := range map[string]error{"an answer": errKeys, "a missing route": errRoute, "an order": errOrder, "a stream": errStream} {
-		if !errors.Is(err, web.ErrOlderDaemon) || errors.Is(err, web.ErrNotFound) {
+		if !errors.Is(err, client.ErrOlderDaemon) || errors.Is(err, api.ErrNotFound) {
 			t.Errorf("%s: the error is %v", what, err)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/talos-provision/provision/internal/wording/shown"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 func isTerminal(f *os.File) bool { return term.IsTerminal(int(f.Fd())) }
@@ -79,7 +79,7 @@ type argument struct{ any }
 func (v argument) Format(state fmt.State, verb rune) {
 	fit := shown.Line
 	switch v.any.(type) {
-	case lines, rollout.Finding:
+	case lines, finding.Finding:
 		fit = shown.Lines
 	}
 	_, _ = io.WriteString(state, fit(fmt.Sprintf(fmt.FormatString(state, verb), v.any)))

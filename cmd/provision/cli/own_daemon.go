@@ -46,7 +46,7 @@ func (s *session) unlessDry(duty daemon.Duty) daemon.Duty {
 
 // withOwnDaemon calls command with a daemon that lasts until it returns. Everything that can fail
 // without touching a machine is tried first.
-func (s *session) withOwnDaemon(ctx context.Context, n need, command func(context.Context, client) error) (err error) {
+func (s *session) withOwnDaemon(ctx context.Context, n need, command func(context.Context, daemonClient) error) (err error) {
 	s.warnOfStaleCloneWithoutDaemon(&s.config)
 	if n.read != nil {
 		if err := n.read(); err != nil {
@@ -69,7 +69,7 @@ func (s *session) withOwnDaemon(ctx context.Context, n need, command func(contex
 		if n.duty.ChangesMachines() {
 			defer inBackground(ctx, func(ctx context.Context) { s.serveGuests(ctx, own) })()
 		}
-		return s.explainManaged(command(ctx, client{daemonAPI: own}))
+		return s.explainManaged(command(ctx, daemonClient{daemonAPI: own}))
 	}))
 }
 

@@ -13,10 +13,10 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/settings/generated"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon/controllers"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/setup/checkout"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file finds the operator's own files, and compares them with a daemon's.
@@ -78,7 +78,7 @@ type localDifference struct {
 	remedy string
 }
 
-func (s *session) compareWithDaemon(ctx context.Context, info web.InventoryInfo, rewritten string) localDifference {
+func (s *session) compareWithDaemon(ctx context.Context, info api.InventoryInfo, rewritten string) localDifference {
 	folder := checkout.Resolved(s.config.Inventory)
 	names, err := inventory.Names(folder)
 	hasCluster := slices.ContainsFunc(names, func(n inventory.Name) bool { return n.Cluster == s.flags.cluster })
@@ -99,7 +99,7 @@ func (s *session) compareWithDaemon(ctx context.Context, info web.InventoryInfo,
 	return difference
 }
 
-func compareDirectories(ctx context.Context, folder string, info web.InventoryInfo, hasCluster bool) localDifference {
+func compareDirectories(ctx context.Context, folder string, info api.InventoryInfo, hasCluster bool) localDifference {
 	switch digest, err := (source.DirectoryOptions{Path: folder, Credentials: credentialFiles}).Digest(ctx); {
 	case err != nil, digest == info.Generation && folder == info.Source:
 		return localDifference{}
@@ -109,7 +109,7 @@ func compareDirectories(ctx context.Context, folder string, info web.InventoryIn
 	return localDifference{text: "differs from the daemon's", previewsLocally: hasCluster}
 }
 
-func (s *session) compareWithCommit(folder string, info web.InventoryInfo, rewritten string) localDifference {
+func (s *session) compareWithCommit(folder string, info api.InventoryInfo, rewritten string) localDifference {
 	commit := info.Commit.Hash
 	tree, _, _ := inventory.Load(folder) // an invalid inventory differs in its own files
 	tree = cmp.Or(tree, &inventory.Tree{})
@@ -141,7 +141,7 @@ func (s *session) compareWithCommit(folder string, info web.InventoryInfo, rewri
 }
 
 // hasRejectedFiles reports whether a cluster's files are as in the commit that a daemon has rejected, so that there is nothing to push.
-func (s *session) hasRejectedFiles(folder string, tree *inventory.Tree, refused *web.Refusal) bool {
+func (s *session) hasRejectedFiles(folder string, tree *inventory.Tree, refused *api.Refusal) bool {
 	if refused == nil || refused.Generation == "" {
 		return false
 	}

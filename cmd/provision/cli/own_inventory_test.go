@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/support/clitest"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 func TestI24ACommitThatTheDaemonHasRejectedIsNotToBePushedAgain(t *testing.T) {
@@ -17,13 +17,13 @@ func TestI24ACommitThatTheDaemonHasRejectedIsNotToBePushedAgain(t *testing.T) {
 	s.config.Inventory = nodes
 
 	writeNested(t, file, "serial: S4A\n")
-	info := web.InventoryInfo{Commit: &web.Commit{Hash: clitest.CommitFolder(t, clone)}}
+	info := api.InventoryInfo{Commit: &api.Commit{Hash: clitest.CommitFolder(t, clone)}}
 
 	writeFile(t, file, "serail: S4B\n")
 	typo := clitest.CommitFolder(t, clone)
 	push := s.compareWithDaemon(t.Context(), info, "").remedy
 
-	info.Refused = &web.Refusal{Generation: typo}
+	info.Refused = &api.Refusal{Generation: typo}
 	if got := s.compareWithDaemon(t.Context(), info, "").remedy; got == push || got == "" {
 		t.Errorf("the remedy for the pushed typo is %q", got)
 	}

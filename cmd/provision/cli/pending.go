@@ -4,19 +4,19 @@ import (
 	"context"
 	"io"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/status/health"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // recallPending tells a cluster which config keys rollouts have left pending.
-func recallPending(ctx context.Context, d client, r *health.Cluster) error {
+func recallPending(ctx context.Context, d daemonClient, r *health.Cluster) error {
 	book, err := d.PendingKeys(ctx)
 	r.SetPending(book)
 	return err
 }
 
 // pendingList has a line for each pending key, with its nodes.
-func pendingList(nodes []web.PendingNode) risk {
+func pendingList(nodes []api.PendingNode) risk {
 	type pair struct{ node, key string }
 	var pairs []pair
 	for _, n := range nodes {
@@ -33,9 +33,9 @@ func pendingList(nodes []web.PendingNode) risk {
 
 // printPending lists the pending keys, and reports whether there are any.
 func printPending(w io.Writer, diffs []health.ConfigDiff) bool {
-	nodes := make([]web.PendingNode, 0, len(diffs))
+	nodes := make([]api.PendingNode, 0, len(diffs))
 	for _, d := range diffs {
-		nodes = append(nodes, web.PendingNode{Node: d.Node, Keys: d.Pending})
+		nodes = append(nodes, api.PendingNode{Node: d.Node, Keys: d.Pending})
 	}
 	list := pendingList(nodes)
 	if len(list.lines) > 0 {

@@ -11,9 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/internal/wording"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/status/condition"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func planCommand(a *app) *cobra.Command {
@@ -63,7 +62,7 @@ Rollouts and missing secrets do not change the status.`,
 }
 
 // reportPlan prints a plan with the unfinished restore of its cluster, and returns an error with the exit status.
-func (s *session) reportPlan(ctx context.Context, d client, p wholePlan) error {
+func (s *session) reportPlan(ctx context.Context, d daemonClient, p wholePlan) error {
 	pending, err := d.PendingRestores(ctx)
 	if err != nil {
 		return err
@@ -83,8 +82,8 @@ func (s *session) reportPlan(ctx context.Context, d client, p wholePlan) error {
 }
 
 // diagnosePlan does not probe a cluster that is yet to be installed, unless a job of it is open.
-func (s *session) diagnosePlan(ctx context.Context, d client, p install.Plan) (*web.Condition, error) {
-	if p.Count(install.ActionInstall, install.ActionFail) == len(p.Nodes) {
+func (s *session) diagnosePlan(ctx context.Context, d daemonClient, p api.Plan) (*api.Condition, error) {
+	if p.Count(api.ActionInstall, api.ActionFail) == len(p.Nodes) {
 		if c, err := s.condition(ctx, d, p.Cluster); c == nil || len(c.Blockers) == 0 {
 			return c, err
 		}
@@ -94,20 +93,22 @@ func (s *session) diagnosePlan(ctx context.Context, d client, p install.Plan) (*
 }
 
 // adviseFromCondition replaces the remedies of the held nodes that are down, because the installer only knows each machine alone.
-func (s *session) adviseFromCondition(nodes []install.PlanNode, c *web.Condition) []install.PlanNode {
-	c = cmp.Or(c, &web.Condition{})
-	hasMembers := slices.ContainsFunc(nodes, func(n install.PlanNode) bool { return n.Action == install.ActionDone || n.Action == install.ActionSkip })
+func (s *session) adviseFromCondition(nodes []api.PlanNode, c *api.Condition) []api.PlanNode {
+	c = cmp.Or(c, &api.Condition{})
+	hasMembers := slices.ContainsFunc(nodes, func(n api.PlanNode) bool {
+		return n.Action == api.ActionDone || n.Action == api.ActionSkip
+	})
 
 	nodes = slices.Clone(nodes)
 	for i, n := range nodes {
 		b, found := condition.FindCause(*c, n.Node)
-		isNamed := slices.ContainsFunc(c.Blockers, func(b web.Blocker) bool { return slices.Contains(b.Nodes, n.Node) })
+		isNamed := slices.ContainsFunc(c.Blockers, func(b api.Blocker) bool { return slices.Contains(b.Nodes, n.Node) })
 
 		switch {
-		case n.Action != install.ActionHold || n.Reinstall:
-		case n.Cause == install.CauseHeld && hasMembers && !isNamed && !s.asJSON:
+		case n.Action != api.ActionHold || n.Reinstall:
+		case n.Cause == api.CauseHeld && hasMembers && !isNamed && !s.asJSON:
 			nodes[i].Hint = "no job waits for it, so the hold can stay"
-		case !found || n.Cause != install.CauseConfigured || n.Was != "": // the hold has another reason
+		case !found || n.Cause != api.CauseConfigured || n.Was != "": // the hold has another reason
 		case s.asJSON:
 			nodes[i].Hint = b.Step.Sentence()
 		default:
@@ -144,7 +145,7 @@ func (s *session) printPlan(p wholePlan) error {
 	return err
 }
 
-func (a *app) planTable(p install.Plan) error {
+func (a *app) planTable(p api.Plan) error {
 	if p.Resumes != "" {
 		say(a.out, "Run %s of %s is unfinished and will be resumed.\n\n", p.Resumes, p.Cluster)
 	}
@@ -159,8 +160,8 @@ func (a *app) planTable(p install.Plan) error {
 	printRisks(a.out, p)
 	printTroubles(a.out, troublesOf(p.Nodes))
 	_, err := fmt.Fprintf(a.out, "\n%d to install, %d to resume, %d done, %d skipped, %d held for safety, %d blocked\n",
-		p.Count(install.ActionInstall, install.ActionConfigure), p.Count(install.ActionResume, install.ActionFollow), p.Count(install.ActionDone),
-		p.Count(install.ActionSkip), p.Count(install.ActionHold), p.Count(install.ActionFail))
+		p.Count(api.ActionInstall, api.ActionConfigure), p.Count(api.ActionResume, api.ActionFollow), p.Count(api.ActionDone),
+		p.Count(api.ActionSkip), p.Count(api.ActionHold), p.Count(api.ActionFail))
 	return err
 }
 
@@ -169,7 +170,7 @@ func (a *app) planTable(p install.Plan) error {
 type network struct{ port, timeServer string }
 
 // networkOf returns the network of a node. It is empty if the kernel arguments set none.
-func networkOf(n install.PlanNode) (is network) {
+func networkOf(n api.PlanNode) (is network) {
 	for arg := range strings.FieldsSeq(n.KernelArgs) {
 		// ip=ADDRESS:SERVER:GATEWAY:NETMASK:HOSTNAME:PORT:AUTOCONF:DNS0:DNS1:NTP
 		if fields := strings.Split(arg, ":"); strings.HasPrefix(arg, "ip=") && len(fields) > 5 && !strings.Contains(arg, "[") { // IPv6 addresses contain colons, so the fields cannot be told apart
@@ -183,11 +184,11 @@ func networkOf(n install.PlanNode) (is network) {
 }
 
 // printNetworks prints the port and the time server of the machines that will be installed.
-func printNetworks(w io.Writer, p install.Plan) {
-	installed := slices.DeleteFunc(slices.Clone(p.Nodes), func(n install.PlanNode) bool {
-		return n.Action != install.ActionInstall || networkOf(n) == network{}
+func printNetworks(w io.Writer, p api.Plan) {
+	installed := slices.DeleteFunc(slices.Clone(p.Nodes), func(n api.PlanNode) bool {
+		return n.Action != api.ActionInstall || networkOf(n) == network{}
 	})
-	for i, g := range grouped(installed, networkOf, func(n install.PlanNode) string { return n.Node }) {
+	for i, g := range grouped(installed, networkOf, func(n api.PlanNode) string { return n.Node }) {
 		if i == 0 {
 			say(w, "\n")
 		}
@@ -196,10 +197,10 @@ func printNetworks(w io.Writer, p install.Plan) {
 }
 
 // troublesOf returns what prevents nodes from being installed.
-func troublesOf(nodes []install.PlanNode) []trouble {
+func troublesOf(nodes []api.PlanNode) []trouble {
 	var all, stale []trouble // each stale node keeps its own command
 	for _, n := range nodes {
-		if n.Cause == install.CauseStaleEtcd {
+		if n.Cause == api.CauseStaleEtcd {
 			stale = append(stale, trouble{[]string{n.Node}, n.Reason, n.Hint})
 		} else if n.Hint != "" {
 			all = append(all, trouble{[]string{n.Node}, n.Reason, n.Hint})
@@ -210,9 +211,9 @@ func troublesOf(nodes []install.PlanNode) []trouble {
 
 // why returns the reason for a node's action, short enough for the table. The full text of a problem is
 // printed below the table.
-func why(n install.PlanNode) string {
+func why(n api.PlanNode) string {
 	cause := string(n.Cause)
-	if n.Cause == install.CauseHeld { // its released name is wrong for the hold of a removal
+	if n.Cause == api.CauseHeld { // its released name is wrong for the hold of a removal
 		cause = "on hold"
 	}
 	switch {
@@ -226,11 +227,11 @@ func why(n install.PlanNode) string {
 
 // planStatus returns an error with the exit status of a plan. It is the status of a run that does
 // everything that the plan allows.
-func planStatus(p install.Plan) error {
+func planStatus(p api.Plan) error {
 	switch {
-	case p.Count(install.ActionFail) > 0, len(stepLines(p, install.StepFail)) > 0:
+	case p.Count(api.ActionFail) > 0, len(stepLines(p, api.StepFail)) > 0:
 		return &statusError{status: exitFailed}
-	case p.Count(install.ActionHold) > 0:
+	case p.Count(api.ActionHold) > 0:
 		return &statusError{status: exitRefused}
 	}
 	return nil
@@ -251,14 +252,14 @@ func howFar(done, total int, slow []string) string {
 }
 
 // plan asks the daemon for the plan of a run, and tells the progress meanwhile.
-func (s *session) plan(ctx context.Context, d client, request web.RunRequest) (answer web.PlanAnswer, err error) {
+func (s *session) plan(ctx context.Context, d daemonClient, request api.RunRequest) (answer api.PlanAnswer, err error) {
 	s.tellLooking("the BMCs")
 	s.meanwhile(func() string { return s.planning(ctx, d) }, func() { answer, err = d.Plan(ctx, request) })
 	return answer, err
 }
 
 // planning returns a line about the progress of the plan that the daemon makes for this command.
-func (s *session) planning(ctx context.Context, d client) string {
+func (s *session) planning(ctx context.Context, d daemonClient) string {
 	plans, err := d.Planning(ctx)
 	if err != nil {
 		return "" // the error comes with the plan too

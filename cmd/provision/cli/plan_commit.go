@@ -6,8 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/provisioner/job/install"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // planCommit shows the daemon's plan of a commit that is not merged.
@@ -29,24 +28,24 @@ func (a *app) planCommit(cmd *cobra.Command, commit string) error {
 		return err
 	}
 	defer remote.Close()
-	return webStatus(s.reportCommit(ctx, client{remote, remote}, commit))
+	return webStatus(s.reportCommit(ctx, daemonClient{remote, remote}, commit))
 }
 
-func (s *session) reportCommit(ctx context.Context, d client, commit string) error {
-	var answer web.CommitPlan
+func (s *session) reportCommit(ctx context.Context, d daemonClient, commit string) error {
+	var answer api.CommitPlan
 	var err error
 	s.tellLooking("the nodes of " + s.flags.cluster)
 	s.meanwhile(func() string { return "comparing the running nodes with the commit" }, func() { answer, err = d.remote.PlanCommit(ctx, s.flags.cluster, commit) })
 	if err != nil {
 		return err
 	}
-	whole, err := s.compare(ctx, d, install.Plan{Cluster: answer.Cluster, Nodes: []install.PlanNode{}}) // without nodes, it only says what blocks the cluster
+	whole, err := s.compare(ctx, d, api.Plan{Cluster: answer.Cluster, Nodes: []api.PlanNode{}}) // without nodes, it only says what blocks the cluster
 	if err != nil {
 		return err
 	}
 	for _, name := range answer.Install {
-		whole.Nodes = append(whole.Nodes, install.PlanNode{
-			Cluster: answer.Cluster, Node: name, Action: install.ActionInstall, Reason: "marked install: true, and not known to be installed; its BMC was not asked",
+		whole.Nodes = append(whole.Nodes, api.PlanNode{
+			Cluster: answer.Cluster, Node: name, Action: api.ActionInstall, Reason: "marked install: true, and not known to be installed; its BMC was not asked",
 		})
 	}
 	whole.Rollouts, whole.Deleted, whole.Uncompared = answer.Rollouts, answer.Deleted, append(whole.Uncompared, answer.Unknown...)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // maxMarkdown is the maximum length of a plan in Markdown, in bytes. A comment on GitHub can have 65,536
@@ -15,8 +15,8 @@ import (
 const maxMarkdown = 60_000
 
 // markdownActions are those that get a row, in the order that is useful for a reviewer.
-var markdownActions = []install.Action{
-	install.ActionFail, install.ActionHold, install.ActionInstall, install.ActionConfigure, install.ActionResume, install.ActionFollow,
+var markdownActions = []api.Action{
+	api.ActionFail, api.ActionHold, api.ActionInstall, api.ActionConfigure, api.ActionResume, api.ActionFollow,
 }
 
 // planMarkdown writes a plan as a comment for a merge request: what a merge does, a table of the nodes that a
@@ -83,14 +83,14 @@ func writeBounded(text *strings.Builder, heading string, lines []string, limit i
 }
 
 // inMarkdownOrder returns the nodes that a run works on or refuses, in the order of markdownActions.
-func inMarkdownOrder(nodes []install.PlanNode) []install.PlanNode {
-	rank := func(n install.PlanNode) int { return slices.Index(markdownActions, n.Action) }
-	worked := slices.DeleteFunc(slices.Clone(nodes), func(n install.PlanNode) bool { return rank(n) < 0 })
-	slices.SortStableFunc(worked, func(a, b install.PlanNode) int { return cmp.Compare(rank(a), rank(b)) })
+func inMarkdownOrder(nodes []api.PlanNode) []api.PlanNode {
+	rank := func(n api.PlanNode) int { return slices.Index(markdownActions, n.Action) }
+	worked := slices.DeleteFunc(slices.Clone(nodes), func(n api.PlanNode) bool { return rank(n) < 0 })
+	slices.SortStableFunc(worked, func(a, b api.PlanNode) int { return cmp.Compare(rank(a), rank(b)) })
 	return worked
 }
 
-func markdownRow(n install.PlanNode) string {
+func markdownRow(n api.PlanNode) string {
 	action := string(n.Action)
 	if n.Reinstall {
 		action += ", WIPED"

@@ -9,10 +9,10 @@ import (
 	"unicode/utf8"
 
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
-func markdownOf(t *testing.T, p install.Plan) string {
+func markdownOf(t *testing.T, p api.Plan) string {
 	t.Helper()
 	var out bytes.Buffer
 	if err := planMarkdown(&out, wholePlan{Plan: p, compared: true}); err != nil {
@@ -23,11 +23,11 @@ func markdownOf(t *testing.T, p install.Plan) string {
 
 func TestAPlanInMarkdownHasASummaryThenATableThenWhatToDo(t *testing.T) {
 	t.Parallel()
-	got := markdownOf(t, install.Plan{Cluster: "k8s-prod", Resumes: "run-1", Nodes: []install.PlanNode{
-		{Node: "node-01", Action: install.ActionInstall, Until: "ready", Power: "Off", IdentifiedBy: "serial", TalosVersion: "v1.13.9", Reason: "identified by serial", Reinstall: true},
-		{Node: "node-02", Action: install.ActionHold, Reason: "two nodes | one serial", Hint: "correct one", Cause: "IdentityConflict"},
-		{Node: "node-03", Action: install.ActionSkip, Reason: "install: false"},
-		{Node: "node-04", Action: install.ActionDone, Reason: "is up"},
+	got := markdownOf(t, api.Plan{Cluster: "k8s-prod", Resumes: "run-1", Nodes: []api.PlanNode{
+		{Node: "node-01", Action: api.ActionInstall, Until: "ready", Power: "Off", IdentifiedBy: "serial", TalosVersion: "v1.13.9", Reason: "identified by serial", Reinstall: true},
+		{Node: "node-02", Action: api.ActionHold, Reason: "two nodes | one serial", Hint: "correct one", Cause: "IdentityConflict"},
+		{Node: "node-03", Action: api.ActionSkip, Reason: "install: false"},
+		{Node: "node-04", Action: api.ActionDone, Reason: "is up"},
 	}})
 	want := "### `k8s-prod`: 1 node installs, 1 is WIPED, 1 node held for safety\n\nRun run-1 is unfinished and will be resumed.\n\n" +
 		"| node | action | until | power | identified by | Talos | why |\n| --- | --- | --- | --- | --- | --- | --- |\n" +
@@ -37,7 +37,7 @@ func TestAPlanInMarkdownHasASummaryThenATableThenWhatToDo(t *testing.T) {
 	if got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
-	if empty := markdownOf(t, install.Plan{Cluster: "x"}); !strings.Contains(empty, "no changes") || strings.Contains(empty, "|") {
+	if empty := markdownOf(t, api.Plan{Cluster: "x"}); !strings.Contains(empty, "no changes") || strings.Contains(empty, "|") {
 		t.Errorf("an empty plan: %s", empty)
 	}
 }
@@ -46,8 +46,8 @@ func TestAPlanInMarkdownHasASummaryThenATableThenWhatToDo(t *testing.T) {
 // inventory.
 func TestI9APlanInMarkdownHasNoIdentityAndNoKernelArguments(t *testing.T) {
 	t.Parallel()
-	got := markdownOf(t, install.Plan{Cluster: "x", Nodes: []install.PlanNode{{
-		Node: "node-01", Action: install.ActionInstall, Reason: "r", Hint: "h", BMC: "https://canary-bmc", KernelArgs: "talos.config=https://canary-token@host",
+	got := markdownOf(t, api.Plan{Cluster: "x", Nodes: []api.PlanNode{{
+		Node: "node-01", Action: api.ActionInstall, Reason: "r", Hint: "h", BMC: "https://canary-bmc", KernelArgs: "talos.config=https://canary-token@host",
 		Facts: identity.Facts{Serial: "canary-serial", MACs: []string{"canary-mac"}},
 	}}})
 	if strings.Contains(got, "canary") {
@@ -72,12 +72,12 @@ func TestWhatAPlanQuotesIsNoMarkdown(t *testing.T) {
 // The length of a comment is limited. Counts and urgent nodes come first and are never cut off.
 func TestAPlanInMarkdownFitsIntoAComment(t *testing.T) {
 	t.Parallel()
-	var nodes []install.PlanNode
+	var nodes []api.PlanNode
 	for i := range 5000 {
-		nodes = append(nodes, install.PlanNode{Node: fmt.Sprintf("node-%04d", i), Action: install.ActionInstall, Reason: strings.Repeat("é", 40)})
+		nodes = append(nodes, api.PlanNode{Node: fmt.Sprintf("node-%04d", i), Action: api.ActionInstall, Reason: strings.Repeat("é", 40)})
 	}
-	nodes = slices.Insert(nodes, 3000, install.PlanNode{Node: "node-bad", Action: install.ActionFail, Reason: "no BMC", Hint: "give it one"})
-	got := markdownOf(t, install.Plan{Cluster: "x", Nodes: nodes})
+	nodes = slices.Insert(nodes, 3000, api.PlanNode{Node: "node-bad", Action: api.ActionFail, Reason: "no BMC", Hint: "give it one"})
+	got := markdownOf(t, api.Plan{Cluster: "x", Nodes: nodes})
 	if len(got) > 65_536 || !utf8.ValidString(got) {
 		t.Errorf("the comment has %d bytes, or is not UTF-8", len(got))
 	}

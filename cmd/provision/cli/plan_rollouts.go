@@ -8,26 +8,25 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/status/health"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // wholePlan is what `provision plan` shows: the installations, and how the running nodes differ.
 type wholePlan struct {
-	install.Plan
+	api.Plan
 	// Condition is nil if there is no daemon, and the state has nothing to say.
-	Condition *web.Condition `json:"condition,omitempty"`
+	Condition *api.Condition `json:"condition,omitempty"`
 	// Restore blocks the cluster.
-	Restore    *web.UnfinishedRestore `json:"restore,omitempty"`
-	Rollouts   []web.Rollout          `json:"rollouts,omitempty"`
+	Restore    *api.UnfinishedRestore `json:"restore,omitempty"`
+	Rollouts   []api.Rollout          `json:"rollouts,omitempty"`
 	Uncompared []string               `json:"uncompared,omitempty"`
 	// Pending are the nodes that have config keys without an effect yet.
-	Pending []web.PendingNode `json:"pending,omitempty"`
+	Pending []api.PendingNode `json:"pending,omitempty"`
 	// Unmanaged are the members without a file.
-	Unmanaged []web.UnmanagedMember `json:"unmanaged,omitempty"`
+	Unmanaged []api.UnmanagedMember `json:"unmanaged,omitempty"`
 	// Suspensions keep a daemon from carrying the plan out by itself.
-	Suspensions []web.Suspension `json:"suspensions,omitempty"`
+	Suspensions []api.Suspension `json:"suspensions,omitempty"`
 	// Unlisted is what the working copy names, and a daemon must allow first.
 	Unlisted []string `json:"unlisted,omitempty"`
 	// Inventory is what the plan was made from.
@@ -45,16 +44,16 @@ type wholePlan struct {
 
 // compare adds the suspensions of the cluster and the differences of its running nodes to a plan. A failure does not
 // spoil the plan, and stands in it.
-func (s *session) compare(ctx context.Context, d client, p install.Plan) (wholePlan, error) {
+func (s *session) compare(ctx context.Context, d daemonClient, p api.Plan) (wholePlan, error) {
 	whole := wholePlan{Plan: p, Unlisted: s.findUnlisted()}
 	var err error
 	if whole.Suspensions, err = d.suspensions(ctx, p.Cluster); err != nil {
 		whole.Uncompared = []string{"cannot tell whether the cluster is suspended: " + err.Error()}
 	}
-	if p.Count(install.ActionInstall, install.ActionFail) == len(p.Nodes) {
+	if p.Count(api.ActionInstall, api.ActionFail) == len(p.Nodes) {
 		return whole, nil
 	}
-	var c web.Comparison
+	var c api.Comparison
 	s.meanwhile(func() string { return "comparing the running nodes with the inventory" }, func() { c, err = d.Compare(ctx, p.Cluster) })
 	if err != nil {
 		c.Unknown = []string{err.Error()}
@@ -64,11 +63,11 @@ func (s *session) compare(ctx context.Context, d client, p install.Plan) (wholeP
 		whole.Unmanaged = c.Unmanaged
 	}
 	selected := func(name string) bool {
-		return slices.ContainsFunc(p.Nodes, func(n install.PlanNode) bool { return n.Node == name })
+		return slices.ContainsFunc(p.Nodes, func(n api.PlanNode) bool { return n.Node == name })
 	}
-	whole.Pending = slices.DeleteFunc(slices.Clone(c.Pending), func(n web.PendingNode) bool { return !selected(n.Node) })
+	whole.Pending = slices.DeleteFunc(slices.Clone(c.Pending), func(n api.PendingNode) bool { return !selected(n.Node) })
 	for _, r := range c.Rollouts {
-		if slices.ContainsFunc(r.Nodes, func(n web.RolloutNode) bool { return selected(n.Node) }) {
+		if slices.ContainsFunc(r.Nodes, func(n api.RolloutNode) bool { return selected(n.Node) }) {
 			whole.Rollouts = append(whole.Rollouts, r)
 		}
 	}
@@ -80,7 +79,7 @@ func rolloutLists(p wholePlan) []risk {
 	lists := unlistedList(p)
 	for _, r := range p.Rollouts {
 		var lines []string
-		for _, g := range grouped(r.Nodes, func(n web.RolloutNode) string { return n.Change }, func(n web.RolloutNode) string { return n.Node }) {
+		for _, g := range grouped(r.Nodes, func(n api.RolloutNode) string { return n.Change }, func(n api.RolloutNode) string { return n.Node }) {
 			lines = append(lines, foldNames(g.names)+": "+g.key)
 		}
 		lines = append(lines, r.Notes...)

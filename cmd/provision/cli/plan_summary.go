@@ -7,37 +7,36 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
-	"github.com/talos-provision/provision/provisioner/job/install"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/status/backlog"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // rolloutHeading introduces a rollout, with its command unless a daemon starts it. A runner that plans by itself cannot tell, so
 // its comment has none.
-func rolloutHeading(p wholePlan, r web.Rollout) string {
+func rolloutHeading(p wholePlan, r api.Rollout) string {
 	kind := kinds.Of(r.Kind)
 	heading := "These running nodes are out of sync"
 	if p.inComment {
 		heading = kind.Heading
 	}
 	switch {
-	case slices.ContainsFunc(r.Findings, func(o web.Obstacle) bool { return o.Code == string(rollout.CodeNeverReady) }): // its hint has the command
+	case slices.ContainsFunc(r.Findings, func(o api.Obstacle) bool { return o.Code == string(finding.CodeNeverReady) }): // its hint has the command
 		return heading
 	case r.Automatic && p.Inventory.Daemon && backlog.NeedsConsent(r):
 		return heading
 	case r.Automatic && p.Inventory.Daemon:
 		return heading + " (the daemon rolls this out)"
-	case p.inComment && !p.Inventory.Daemon, p.Condition != nil && p.Condition.Has(web.BlockerRolloutFailed, web.BlockerRolloutStopped, web.BlockerRolloutBlocked): // that has the command
+	case p.inComment && !p.Inventory.Daemon, p.Condition != nil && p.Condition.Has(api.BlockerRolloutFailed, api.BlockerRolloutStopped, api.BlockerRolloutBlocked): // that has the command
 		return heading
 	}
 	return fmt.Sprintf("%s (provision %s --cluster %s)", heading, strings.TrimSpace(kind.Command+" "+kind.FromInventory), p.Cluster)
 }
 
 // uncomparedNodes says which secrets the nodes of a plan lack.
-func uncomparedNodes(p install.Plan) []string {
-	return byNodes(p, func(n install.PlanNode) []string {
+func uncomparedNodes(p api.Plan) []string {
+	return byNodes(p, func(n api.PlanNode) []string {
 		return slices.DeleteFunc([]string{n.Uncompared}, func(why string) bool { return why == "" })
 	})
 }
@@ -67,19 +66,19 @@ func planSummary(p wholePlan) string {
 			blocked++
 		}
 	}
-	nodes := func(holds func(install.PlanNode) bool) int {
-		return len(slices.DeleteFunc(slices.Clone(p.Nodes), func(n install.PlanNode) bool { return !holds(n) }))
+	nodes := func(holds func(api.PlanNode) bool) int {
+		return len(slices.DeleteFunc(slices.Clone(p.Nodes), func(n api.PlanNode) bool { return !holds(n) }))
 	}
-	installing := p.Count(install.ActionInstall, install.ActionConfigure, install.ActionResume, install.ActionFollow)
-	uncompared := nodes(func(n install.PlanNode) bool { return n.Uncompared != "" && n.Action == install.ActionSkip })
+	installing := p.Count(api.ActionInstall, api.ActionConfigure, api.ActionResume, api.ActionFollow)
+	uncompared := nodes(func(n api.PlanNode) bool { return n.Uncompared != "" && n.Action == api.ActionSkip })
 	var parts []string
 	for _, part := range []struct {
 		count     int
 		one, many string
 	}{
 		{installing, "node installs", "nodes install"},
-		{nodes(func(n install.PlanNode) bool { return n.Reinstall && n.Action == install.ActionInstall }), "is WIPED", "are WIPED"},
-		{len(stepLines(p.Plan, install.StepRun)), "bootstrap step runs", "bootstrap steps run"},
+		{nodes(func(n api.PlanNode) bool { return n.Reinstall && n.Action == api.ActionInstall }), "is WIPED", "are WIPED"},
+		{len(stepLines(p.Plan, api.StepRun)), "bootstrap step runs", "bootstrap steps run"},
 		{len(upgrading), "node upgrades", "nodes upgrade"},
 		{len(configuring), "node changes its config", "nodes change their config"},
 		{reboots, "reboot", "reboots"},
@@ -97,9 +96,9 @@ func planSummary(p wholePlan) string {
 	}{
 		{len(p.Deleted), "node file", "deleted"},
 		{len(p.Unmanaged), "member", "without a file"},
-		{p.Count(install.ActionFail), "node", "blocked"},
-		{p.Count(install.ActionHold), "node", "held for safety"},
-		{len(stepLines(p.Plan, install.StepFail)), "bootstrap step", "blocked"},
+		{p.Count(api.ActionFail), "node", "blocked"},
+		{p.Count(api.ActionHold), "node", "held for safety"},
+		{len(stepLines(p.Plan, api.StepFail)), "bootstrap step", "blocked"},
 		{blocked, "rollout", "blocked"},
 		{len(leftOut), "node", "left out"},
 		{uncompared, "node", "not compared"},

@@ -10,17 +10,17 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // confirm asks the person whether the machines of the plan may be power cycled and written to, and its bootstrap may run.
 // showsRisks means that they stand right above the question already.
-func (s *session) confirm(ctx context.Context, plan install.Plan, showsRisks bool) error {
+func (s *session) confirm(ctx context.Context, plan api.Plan, showsRisks bool) error {
 	cycled, installed := s.affected(plan)
 	cleaned := withDataWipe(plan)
 	machines := len(cycled) + len(installed) + len(byHand(plan)) + len(byDriver(plan)) + len(cleaned)
-	steps := len(stepLines(plan, install.StepRun))
+	steps := len(stepLines(plan, api.StepRun))
 	bootstraps := plan.Etcd != nil && (plan.Etcd.DataLoss || s.terminal) // scripts finish new clusters without --yes
 	if machines+steps == 0 && !bootstraps || s.flags.yes {
 		return nil
@@ -58,8 +58,8 @@ func (s *session) confirm(ctx context.Context, plan install.Plan, showsRisks boo
 	}
 	if len(installed) > 0 {
 		say(s.errOut, "Talos will be INSTALLED on:\n")
-		disk := func(n install.PlanNode) string { return n.InstallDisk }
-		for _, g := range grouped(installed, disk, func(n install.PlanNode) string { return n.Node }) {
+		disk := func(n api.PlanNode) string { return n.InstallDisk }
+		for _, g := range grouped(installed, disk, func(n api.PlanNode) string { return n.Node }) {
 			say(s.errOut, "  %s: %s\n", foldNames(g.names), cmp.Or(g.key, "the disk that the machine config selects"))
 		}
 	}
@@ -71,7 +71,7 @@ func (s *session) confirm(ctx context.Context, plan install.Plan, showsRisks boo
 }
 
 // withDataWipe returns the nodes whose data disks the plan would wipe.
-func withDataWipe(plan install.Plan) (names []string) {
+func withDataWipe(plan api.Plan) (names []string) {
 	for _, n := range plan.Nodes {
 		if n.DataWipe != nil && len(n.DataWipe.Disks) > 0 {
 			names = append(names, n.Node)
@@ -82,10 +82,10 @@ func withDataWipe(plan install.Plan) (names []string) {
 
 // affected returns the nodes whose machines the plan would power cycle, and those whose disks it would
 // write to.
-func (s *session) affected(plan install.Plan) (cycled []string, installed []install.PlanNode) {
+func (s *session) affected(plan api.Plan) (cycled []string, installed []api.PlanNode) {
 	for _, n := range plan.Nodes {
 		dataDisks := len(cmp.Or(n.DataWipe, &store.DataWipe{}).Disks) // their wipe needs no power cycle
-		installs := n.Action == install.ActionInstall || n.Action == install.ActionResume && len(n.Destroys) > dataDisks
+		installs := n.Action == api.ActionInstall || n.Action == api.ActionResume && len(n.Destroys) > dataDisks
 		if installs && (!n.Manual || n.Outlet != nil && n.Outlet.Cuts) {
 			name := n.Node
 			if n.Was != "" {
@@ -96,7 +96,7 @@ func (s *session) affected(plan install.Plan) (cycled []string, installed []inst
 			}
 			cycled = append(cycled, name)
 		}
-		if n.Until.Installs() && (installs || n.Action == install.ActionConfigure) {
+		if n.Until.Installs() && (installs || n.Action == api.ActionConfigure) {
 			installed = append(installed, n)
 		}
 	}
@@ -105,8 +105,8 @@ func (s *session) affected(plan install.Plan) (cycled []string, installed []inst
 
 // onByAddressOnly returns the nodes whose machines are switched on, and are known only by the address of
 // their BMC. Somebody else may be using these machines.
-func onByAddressOnly(plan install.Plan) []install.PlanNode {
-	return slices.DeleteFunc(slices.Clone(plan.Nodes), func(n install.PlanNode) bool { return !n.OnByAddressOnly() })
+func onByAddressOnly(plan api.Plan) []api.PlanNode {
+	return slices.DeleteFunc(slices.Clone(plan.Nodes), func(n api.PlanNode) bool { return !n.OnByAddressOnly() })
 }
 
 func checkThatTheyAreYours(machines int) string {
@@ -117,7 +117,7 @@ func checkThatTheyAreYours(machines int) string {
 }
 
 // describeMachine returns the facts by which a person can recognise the machine of a node.
-func describeMachine(n install.PlanNode) string {
+func describeMachine(n api.PlanNode) string {
 	facts := []string{"BMC " + n.BMC}
 	if model := strings.TrimSpace(n.Vendor + " " + n.Model); model != "" {
 		facts = append(facts, model)

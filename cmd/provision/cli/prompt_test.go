@@ -5,18 +5,18 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // The comment of a merge request names these machines, but does not contain their identities (I9).
 func TestAPlanInMarkdownNamesMachinesThatAreKnownByTheirBMCAddressAlone(t *testing.T) {
 	t.Parallel()
-	doubtful := install.PlanNode{
-		Node: "node-01", Action: install.ActionInstall, Power: "On", IdentifiedBy: install.ByBMCAddress, BMC: "https://canary-bmc", Facts: identity.Facts{Serial: "canary-serial"},
+	doubtful := api.PlanNode{
+		Node: "node-01", Action: api.ActionInstall, Power: "On", IdentifiedBy: api.ByBMCAddress, BMC: "https://canary-bmc", Facts: identity.Facts{Serial: "canary-serial"},
 	}
 	off := doubtful
 	off.Node, off.Power = "node-02", "Off"
-	got := markdownOf(t, install.Plan{Cluster: "x", Nodes: []install.PlanNode{doubtful, off}})
+	got := markdownOf(t, api.Plan{Cluster: "x", Nodes: []api.PlanNode{doubtful, off}})
 	want := "\n**" + checkThatTheyAreYours(1) + "** (`provision bmc info` shows what they are)\n\n- **node-01**\n"
 	if !strings.HasSuffix(got, want) || strings.Contains(got, "canary") {
 		t.Errorf("got:\n%s\nwant at its end:\n%s", got, want)
@@ -27,12 +27,12 @@ func TestAPlanInMarkdownNamesMachinesThatAreKnownByTheirBMCAddressAlone(t *testi
 // its name. If the machine is left alone, it is before the reason.
 func TestAPlanSaysWhatAMachineWasCalled(t *testing.T) {
 	t.Parallel()
-	held := install.PlanNode{Node: "crane-01", Action: install.ActionHold, Was: "prod/node-01", Cause: install.CauseConfigured, Reason: "was prod/node-01; run r installed it", Hint: "name it"}
-	if got := markdownOf(t, install.Plan{Cluster: "x", Nodes: []install.PlanNode{held}}); !strings.Contains(got, "| was prod/node-01; already configured |") {
+	held := api.PlanNode{Node: "crane-01", Action: api.ActionHold, Was: "prod/node-01", Cause: api.CauseConfigured, Reason: "was prod/node-01; run r installed it", Hint: "name it"}
+	if got := markdownOf(t, api.Plan{Cluster: "x", Nodes: []api.PlanNode{held}}); !strings.Contains(got, "| was prod/node-01; already configured |") {
 		t.Errorf("markdown:\n%s", got)
 	}
-	installed := install.PlanNode{Node: "crane-02", Action: install.ActionInstall, Was: "prod/node-02"}
-	cycled, _ := (&session{}).affected(install.Plan{Nodes: []install.PlanNode{held, installed}})
+	installed := api.PlanNode{Node: "crane-02", Action: api.ActionInstall, Was: "prod/node-02"}
+	cycled, _ := (&session{}).affected(api.Plan{Nodes: []api.PlanNode{held, installed}})
 	if got := strings.Join(cycled, ", "); got != "crane-02 (was prod/node-02)" {
 		t.Errorf("these would be power cycled: %s", got)
 	}
@@ -40,7 +40,7 @@ func TestAPlanSaysWhatAMachineWasCalled(t *testing.T) {
 
 func TestNodesInMaintenanceCountAsInstallations(t *testing.T) {
 	t.Parallel()
-	plan := install.Plan{Nodes: []install.PlanNode{{Action: install.ActionConfigure}, {Action: install.ActionConfigure}, {Action: install.ActionResume}}}
+	plan := api.Plan{Nodes: []api.PlanNode{{Action: api.ActionConfigure}, {Action: api.ActionConfigure}, {Action: api.ActionResume}}}
 	var out strings.Builder
 	if err := (&app{out: &out}).planTable(plan); err != nil {
 		t.Fatal(err)

@@ -21,9 +21,9 @@ import (
 // occupiedRange is a DHCP range that contains addresses of nodes, BMCs or servers.
 type occupiedRange struct {
 	subnet int
-	settings.Range
-	taken string           // some of these addresses, with their owners
-	free  []settings.Range // the rest of the range, with the longest part first
+	dhcp.Range
+	taken string       // some of these addresses, with their owners
+	free  []dhcp.Range // the rest of the range, with the longest part first
 }
 
 // occupiedRanges returns the ranges that contain addresses from the inventory or the configuration, or an address of
@@ -44,7 +44,7 @@ func occupiedRanges(c *settings.File, nodes []inventory.Node, own ...netip.Addr)
 			}
 			taken = append(taken, fmt.Sprintf("%s (%s)", ip, owners[ip]))
 			if first.Less(ip) {
-				r.free = append(r.free, settings.Range{First: first, Last: ip.Prev()})
+				r.free = append(r.free, dhcp.Range{First: first, Last: ip.Prev()})
 			}
 			first = ip.Next()
 		}
@@ -52,9 +52,9 @@ func occupiedRanges(c *settings.File, nodes []inventory.Node, own ...netip.Addr)
 			continue
 		}
 		if !s.Range.Last.Less(first) {
-			r.free = append(r.free, settings.Range{First: first, Last: s.Range.Last})
+			r.free = append(r.free, dhcp.Range{First: first, Last: s.Range.Last})
 		}
-		slices.SortStableFunc(r.free, func(a, b settings.Range) int { return cmp.Compare(b.Size(), a.Size()) })
+		slices.SortStableFunc(r.free, func(a, b dhcp.Range) int { return cmp.Compare(b.Size(), a.Size()) })
 		r.taken = strings.Join(taken[:min(len(taken), 4)], ", ")
 		if more := len(taken) - 4; more > 0 {
 			r.taken += fmt.Sprintf(" and %d more", more)

@@ -3,7 +3,7 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // rebootFlags are the flags of `provision upgrade` that a reboot and a change of configs have too.
@@ -13,7 +13,7 @@ var rebootFlags = []string{
 }
 
 func rebootCommand(a *app) *cobra.Command {
-	f := upgradeFlags{UpgradeRequest: web.UpgradeRequest{Reboot: true}}
+	f := upgradeFlags{UpgradeRequest: api.UpgradeRequest{Reboot: true}}
 	c := &cobra.Command{
 		Use:   "reboot",
 		Short: "Reboot the nodes of a running cluster one at a time, without losing quorum",

@@ -10,7 +10,8 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 )
 
 // reloadPace is the interval at which the daemon is asked whether it has read its inventory.
@@ -67,7 +68,7 @@ func (a *app) reload(ctx context.Context, commit string, timeout time.Duration) 
 }
 
 // awaitReload waits until the daemon has read its inventory and uses a commit. If commit is empty, it accepts any.
-func awaitReload(ctx context.Context, remote *web.Client, commit string, timeout time.Duration) (web.InventoryInfo, error) {
+func awaitReload(ctx context.Context, remote *client.Client, commit string, timeout time.Duration) (api.InventoryInfo, error) {
 	late := time.After(timeout)
 	tick := time.NewTicker(reloadPace)
 	defer tick.Stop()
@@ -100,7 +101,7 @@ func awaitReload(ctx context.Context, remote *web.Client, commit string, timeout
 }
 
 // refusalReason returns the reason why the daemon does not use an inventory.
-func refusalReason(r web.Refusal) string {
+func refusalReason(r api.Refusal) string {
 	if len(r.Findings) == 0 {
 		return r.Error
 	}

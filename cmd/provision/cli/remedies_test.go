@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -27,7 +27,7 @@ func TestAnEditorOpensThePathOfAFinding(t *testing.T) {
 func TestAnEndingDoesNotRepeatItsState(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	printEnding(&out, alike[ending]{names: []string{"n1"}, key: endingOf(store.Node{State: "Held", Cause: string(install.CauseHeld), Error: "fans"})})
+	printEnding(&out, alike[ending]{names: []string{"n1"}, key: endingOf(store.Node{State: "Held", Cause: string(api.CauseHeld), Error: "fans"})})
 	if n := strings.Count(out.String(), "held"); n != 1 {
 		t.Errorf("it says held %d times: %s", n, out.String())
 	}

@@ -8,14 +8,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // removeFlags are the flags that only `provision remove` has.
 type removeFlags struct {
-	web.RemovalRequest
+	api.RemovalRequest
 	kubeconfig string
 }
 
@@ -105,7 +105,7 @@ func (s *session) removeNode(ctx context.Context, f removeFlags) error {
 		duty = daemon.Boots
 	}
 	n := need{duty: s.unlessDry(duty), read: read, kubeconfig: f.kubeconfig, inUse: exitRefused}
-	return s.withInventory(ctx, n, func(ctx context.Context, d client) error {
+	return s.withInventory(ctx, n, func(ctx context.Context, d daemonClient) error {
 		return s.runRepeatableJob(ctx, d, &removalJob{s: s, d: d, request: f.RemovalRequest})
 	})
 }
@@ -113,10 +113,10 @@ func (s *session) removeNode(ctx context.Context, f removeFlags) error {
 // removalJob is the jobCommand of a removal.
 type removalJob struct {
 	s       *session
-	d       client
-	request web.RemovalRequest
+	d       daemonClient
+	request api.RemovalRequest
 	planned cluster.RemovalPlan
-	ended   web.RemovalInfo
+	ended   api.RemovalInfo
 }
 
 func (j *removalJob) subject() string {
@@ -147,7 +147,7 @@ func (j *removalJob) confirm(ctx context.Context) error {
 
 func (j *removalJob) start(ctx context.Context) (work, error) {
 	info, err := j.d.StartRemoval(ctx, j.request)
-	return work{name: "the removal of " + info.Node, events: web.StreamOptions{After: info.After, Run: info.ID}, wait: func(ctx context.Context) (err error) {
+	return work{name: "the removal of " + info.Node, events: api.StreamOptions{After: info.After, Run: info.ID}, wait: func(ctx context.Context) (err error) {
 		j.ended, err = j.d.WaitRemoval(ctx, info.ID)
 		return err
 	}}, err
@@ -220,7 +220,7 @@ func (s *session) confirmRemoval(ctx context.Context, plan cluster.RemovalPlan, 
 }
 
 // unmanagedLists describes the members without a file for a plan.
-func unmanagedLists(members []web.UnmanagedMember) []risk {
+func unmanagedLists(members []api.UnmanagedMember) []risk {
 	if len(members) == 0 {
 		return nil
 	}

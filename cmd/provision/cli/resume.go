@@ -12,16 +12,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/internal/clock"
-	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
-	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func resumeCommand(a *app) *cobra.Command {
-	var changes web.UpgradeRequest
+	var changes api.UpgradeRequest
 	var abandons, identity string
 	c := &cobra.Command{
 		Use:   "resume",
@@ -78,7 +77,7 @@ inventory error; 3 the work cannot continue, or was not confirmed; 130 interrupt
 type resumption struct {
 	s *session
 	// changes has the flags that amend those of the stopped rollout, and flags their names.
-	changes web.UpgradeRequest
+	changes api.UpgradeRequest
 	flags   []string
 	// abandons is the ID of the job to give up, and identity the key file for a restore.
 	abandons, identity string
@@ -86,9 +85,9 @@ type resumption struct {
 	prints bool
 	out    io.Writer
 
-	plan   web.Resumption
-	before web.Condition
-	lifted []web.Suspension
+	plan   api.Resumption
+	before api.Condition
+	lifted []api.Suspension
 }
 
 func (r *resumption) run(ctx context.Context) (err error) {
@@ -127,30 +126,30 @@ func (r *resumption) run(ctx context.Context) (err error) {
 func (r *resumption) printLifted(err error) error {
 	if s := r.s; r.prints && (err == nil || r.lifted != nil) {
 		s.asJSON, s.out = true, r.out
-		err = cmp.Or(s.printJSON(append([]web.Suspension{}, r.lifted...)), err)
+		err = cmp.Or(s.printJSON(append([]api.Suspension{}, r.lifted...)), err)
 	}
 	return err
 }
 
-func (r *resumption) read(ctx context.Context, d client) error {
+func (r *resumption) read(ctx context.Context, d daemonClient) error {
 	c, err := r.s.condition(ctx, d, r.s.flags.cluster)
 	if err != nil {
 		return err
 	}
-	r.before = *cmp.Or(c, &web.Condition{})
+	r.before = *cmp.Or(c, &api.Condition{})
 	r.plan, err = d.PlanResume(ctx, r.s.flags.cluster)
 	return err
 }
 
 // cleansUp is false while a removal or a restore is unfinished, whose nodes stay cordoned.
 func (r *resumption) cleansUp() bool {
-	return (r.plan.Withdrawn || r.before.Has(web.BlockerCordoned) && !r.plan.Continues) && !r.before.Has(web.BlockerRemoval, web.BlockerRestore)
+	return (r.plan.Withdrawn || r.before.Has(api.BlockerCordoned) && !r.plan.Continues) && !r.before.Has(api.BlockerRemoval, api.BlockerRestore)
 }
 
 // lookForCordons asks the Nodes, because the state only knows the cordons of the newest rollout. It is only a precaution, so a
 // cluster that cannot be asked does not keep its suspensions.
 func (r *resumption) lookForCordons(ctx context.Context) {
-	isInJob := r.plan.Continues || r.before.Running != "" || r.before.Has(web.BlockerRemoval, web.BlockerRestore)
+	isInJob := r.plan.Continues || r.before.Running != "" || r.before.Has(api.BlockerRemoval, api.BlockerRestore)
 	if isInJob {
 		return
 	}
@@ -162,7 +161,7 @@ func (r *resumption) lookForCordons(ctx context.Context) {
 	}
 }
 
-func (r *resumption) lift(ctx context.Context, d client) (err error) {
+func (r *resumption) lift(ctx context.Context, d daemonClient) (err error) {
 	if r.lifted, err = d.Resume(ctx, r.s.flags.cluster); err == nil && len(r.lifted) > 0 {
 		say(r.s.errOut, "%s is no longer suspended\n", r.s.flags.cluster)
 	}
@@ -170,7 +169,7 @@ func (r *resumption) lift(ctx context.Context, d client) (err error) {
 }
 
 // preview shows what liftAndCleanUp would lead to.
-func (r *resumption) preview(ctx context.Context, d client) error {
+func (r *resumption) preview(ctx context.Context, d daemonClient) error {
 	if r.before.Cluster != "" {
 		r.s.printConditions(r.s.out, r.before)
 	} else {
@@ -186,25 +185,25 @@ func (r *resumption) preview(ctx context.Context, d client) error {
 }
 
 // printAutomatic shows the rollouts that the daemon starts by itself once the cluster is not suspended.
-func (r *resumption) printAutomatic(ctx context.Context, d client, w io.Writer) error {
+func (r *resumption) printAutomatic(ctx context.Context, d daemonClient, w io.Writer) error {
 	if d.own() || r.plan.Withdrawn { // the comparison is from before its end
 		return nil
 	}
 	all, err := d.remote.Comparisons(ctx)
 	for _, c := range all {
-		automatic := slices.DeleteFunc(c.Rollouts, func(r web.Rollout) bool { return !r.Automatic })
+		automatic := slices.DeleteFunc(c.Rollouts, func(r api.Rollout) bool { return !r.Automatic })
 		if c.Cluster == r.s.flags.cluster && len(automatic) > 0 {
 			say(w, "The daemon then starts these rollouts by itself.\n")
-			printRollouts(w, wholePlan{Plan: install.Plan{Cluster: c.Cluster}, Rollouts: automatic})
+			printRollouts(w, wholePlan{Plan: api.Plan{Cluster: c.Cluster}, Rollouts: automatic})
 			say(w, "\n")
 		}
 	}
 	return err
 }
 
-func (r *resumption) liftAndCleanUp(ctx context.Context, d client) (err error) {
+func (r *resumption) liftAndCleanUp(ctx context.Context, d daemonClient) (err error) {
 	s := r.s
-	if r.before.Has(web.BlockerSuspended) {
+	if r.before.Has(api.BlockerSuspended) {
 		err = r.printAutomatic(ctx, d, s.errOut)
 	}
 	if err == nil && !d.own() {
@@ -233,7 +232,7 @@ func (r *resumption) liftAndCleanUp(ctx context.Context, d client) (err error) {
 // confirmRepeatedLoss asks before the daemon may give a recovered node the Talos that it could not boot.
 func (r *resumption) confirmRepeatedLoss(ctx context.Context) error {
 	s := r.s
-	i := slices.IndexFunc(r.before.Blockers, func(b web.Blocker) bool { return b.Code == web.BlockerSuspended && len(b.Nodes) > 0 })
+	i := slices.IndexFunc(r.before.Blockers, func(b api.Blocker) bool { return b.Code == api.BlockerSuspended && len(b.Nodes) > 0 })
 	if i < 0 {
 		return nil
 	}
@@ -249,7 +248,7 @@ func (r *resumption) confirmRepeatedLoss(ctx context.Context) error {
 }
 
 // awaitCleanup waits for each node that is still in try mode. A daemon that runs elsewhere does so by itself.
-func (r *resumption) awaitCleanup(ctx context.Context, d client) (done web.Cleanup, err error) {
+func (r *resumption) awaitCleanup(ctx context.Context, d daemonClient) (done api.Cleanup, err error) {
 	s := r.s
 
 	for {
@@ -268,7 +267,7 @@ func (r *resumption) awaitCleanup(ctx context.Context, d client) (done web.Clean
 	}
 }
 
-func (r *resumption) cleanUp(ctx context.Context, d client) error {
+func (r *resumption) cleanUp(ctx context.Context, d daemonClient) error {
 	s := r.s
 	done, err := r.awaitCleanup(ctx, d)
 	if done.Ended != "" {
@@ -284,7 +283,7 @@ func (r *resumption) cleanUp(ctx context.Context, d client) error {
 }
 
 // amendRequest applies the flags of resume to the request of the stopped rollout.
-func amendRequest(request, with web.UpgradeRequest) web.UpgradeRequest {
+func amendRequest(request, with api.UpgradeRequest) api.UpgradeRequest {
 	request.Exclude = strings.Trim(request.Exclude+","+with.Exclude, ",") // the selection never grows (I16)
 	request.Manifests = cmp.Or(with.Manifests, request.Manifests)
 	request.OutsideWindow, request.BMCRescue = with.OutsideWindow, request.BMCRescue || with.BMCRescue
@@ -293,7 +292,7 @@ func amendRequest(request, with web.UpgradeRequest) web.UpgradeRequest {
 	return request
 }
 
-func (r *resumption) continueRollout(ctx context.Context, d client) error {
+func (r *resumption) continueRollout(ctx context.Context, d daemonClient) error {
 	for _, b := range r.before.Blockers {
 		if b.Reason == string(rollout.SoftwareWipe) {
 			say(r.s.errOut, "%s\n  -> %s\n", b.Message, b.Hint)
@@ -320,17 +319,17 @@ type resumeJob struct {
 }
 
 // codesWithRolloutFlag are the refusals that a flag of the rollout's own command overcomes.
-var codesWithRolloutFlag = []rollout.Code{
-	rollout.CodeCanaryUnknown, rollout.CodeDowngrade, rollout.CodeHealth, rollout.CodeKubernetesAPI, rollout.CodeKubernetesPath,
-	rollout.CodeKubernetesUnsure, rollout.CodeNeedsUncordon, rollout.CodePath, rollout.CodePathUnknown, rollout.CodeSingleNode,
+var codesWithRolloutFlag = []finding.Code{
+	finding.CodeCanaryUnknown, finding.CodeDowngrade, finding.CodeHealth, finding.CodeKubernetesAPI, finding.CodeKubernetesPath,
+	finding.CodeKubernetesUnsure, finding.CodeNeedsUncordon, finding.CodePath, finding.CodePathUnknown, finding.CodeSingleNode,
 }
 
 // review names the command that takes the flags which a refusal may advise. A restored state has none of the earlier ones.
 func (j *resumeJob) review() error {
 	err := j.rolloutJob.review()
-	advisesFlag := func(f rollout.Finding) bool { return slices.Contains(codesWithRolloutFlag, f.Code) }
+	advisesFlag := func(f finding.Finding) bool { return slices.Contains(codesWithRolloutFlag, f.Code) }
 	if j.request.Continue && slices.ContainsFunc(j.planned.Blocked(), advisesFlag) {
-		say(j.s.errOut, "To continue with a flag that resume lacks, add it to `%s`.\n", commandline.OfRollout(kinds.Of(j.planned.Software), j.request))
+		say(j.s.errOut, "To continue with a flag that resume lacks, add it to `%s`.\n", api.RolloutCommand(kinds.Of(j.planned.Software), j.request))
 	}
 	return err
 }

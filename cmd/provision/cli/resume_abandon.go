@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func (r *resumption) proposeAbandon(id string) string {
@@ -27,7 +27,7 @@ func (r *resumption) abandonJob(ctx context.Context) error {
 	if s.flags.dryRun {
 		return r.previewAbandon(ctx)
 	}
-	return s.withDaemon(ctx, r.needToAbandon(), func(ctx context.Context, d client) error {
+	return s.withDaemon(ctx, r.needToAbandon(), func(ctx context.Context, d daemonClient) error {
 		if err := r.giveUpJob(ctx, d, r.abandons); err != nil {
 			return err
 		}
@@ -55,7 +55,7 @@ func (r *resumption) needToAbandon() need {
 	return n
 }
 
-func (r *resumption) giveUpJob(ctx context.Context, d client, id string) error {
+func (r *resumption) giveUpJob(ctx context.Context, d daemonClient, id string) error {
 	s := r.s
 	abandoned, err := d.AbandonJob(ctx, s.flags.cluster, id)
 	switch {
@@ -77,7 +77,7 @@ func (r *resumption) giveUpJob(ctx context.Context, d client, id string) error {
 	if err := r.read(ctx, d); err != nil {
 		return err
 	}
-	hasOtherJob := r.before.Has(web.BlockerRolloutStopped, web.BlockerRolloutFailed, web.BlockerRemoval, web.BlockerRestore)
+	hasOtherJob := r.before.Has(api.BlockerRolloutStopped, api.BlockerRolloutFailed, api.BlockerRemoval, api.BlockerRestore)
 	if hasOtherJob || r.plan.Continues { // its nodes stay cordoned, and `status` shows the others
 		return nil
 	}
@@ -87,7 +87,7 @@ func (r *resumption) giveUpJob(ctx context.Context, d client, id string) error {
 // abandonExcluded is the other spelling for a job that wipes the nodes of --exclude. It also lifts the suspensions.
 func (r *resumption) abandonExcluded(ctx context.Context) error {
 	s, nodes := r.s, r.changes.Exclude
-	i := slices.IndexFunc(r.plan.Open, func(j web.OpenJob) bool { return j.Nodes == nodes })
+	i := slices.IndexFunc(r.plan.Open, func(j api.OpenJob) bool { return j.Nodes == nodes })
 	next := r.findOpenJob(r.plan.Job)
 	switch {
 	case i < 0 && next.Nodes != "":
@@ -98,7 +98,7 @@ func (r *resumption) abandonExcluded(ctx context.Context) error {
 	case s.flags.dryRun:
 		return tell(s.out, "The unfinished job on %s would be given up, and the suspensions lifted.\n", nodes)
 	}
-	return s.withDaemon(ctx, r.needToAbandon(), func(ctx context.Context, d client) error {
+	return s.withDaemon(ctx, r.needToAbandon(), func(ctx context.Context, d daemonClient) error {
 		errAbandon := r.giveUpJob(ctx, d, r.plan.Open[i].ID)
 		return cmp.Or(errAbandon, r.lift(ctx, d))
 	})

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file continues the jobs that write to disks. Each is planned and confirmed again, like the command that began it (I15).
@@ -17,7 +17,7 @@ func (r *resumption) continuesOrder() bool {
 }
 
 // findOpenJob returns the zero value for an ID that is not listed.
-func (r *resumption) findOpenJob(id string) (found web.OpenJob) {
+func (r *resumption) findOpenJob(id string) (found api.OpenJob) {
 	for _, j := range r.plan.Open {
 		if j.ID == id {
 			found = j
@@ -40,7 +40,7 @@ func (r *resumption) tellOvertaken() {
 func (r *resumption) continueOrder(ctx context.Context) error {
 	s := r.s
 	s.liftsSuspensions = true
-	earlier, err := askDaemon(ctx, s, func(d client) ([]web.Suspension, error) { return d.suspensions(ctx, s.flags.cluster) })
+	earlier, err := askDaemon(ctx, s, func(d daemonClient) ([]api.Suspension, error) { return d.suspensions(ctx, s.flags.cluster) })
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (r *resumption) continueOrder(ctx context.Context) error {
 	if err != nil || s.flags.dryRun {
 		return err
 	}
-	return s.withDaemon(ctx, s.needToSuspend(), func(ctx context.Context, d client) error {
+	return s.withDaemon(ctx, s.needToSuspend(), func(ctx context.Context, d daemonClient) error {
 		defer s.tellCondition(ctx, d)
 		return r.liftUnlessRenewed(ctx, d, earlier)
 	})
@@ -81,13 +81,13 @@ func (r *resumption) readInventory() (err error) {
 }
 
 // liftUnlessRenewed leaves a cluster suspended if somebody has suspended it during the job, which may have taken hours (I19).
-func (r *resumption) liftUnlessRenewed(ctx context.Context, d client, earlier []web.Suspension) error {
+func (r *resumption) liftUnlessRenewed(ctx context.Context, d daemonClient, earlier []api.Suspension) error {
 	current, err := d.suspensions(ctx, r.s.flags.cluster)
 	if err != nil {
 		return err
 	}
 	for _, one := range current {
-		if !slices.ContainsFunc(earlier, func(old web.Suspension) bool { return old.Since.Equal(one.Since) }) {
+		if !slices.ContainsFunc(earlier, func(old api.Suspension) bool { return old.Since.Equal(one.Since) }) {
 			return nil
 		}
 	}

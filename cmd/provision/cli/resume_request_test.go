@@ -3,7 +3,7 @@ package cli
 import (
 	"testing"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 func TestI16ResumeKeepsTheNodesThatTheRolloutExcluded(t *testing.T) {
@@ -14,7 +14,7 @@ func TestI16ResumeKeepsTheNodesThatTheRolloutExcluded(t *testing.T) {
 		{"", "node-03", "node-03"},
 		{"node-[01,02]", "node-03", "node-[01,02],node-03"},
 	} {
-		if got := amendRequest(web.UpgradeRequest{Exclude: c.stored}, web.UpgradeRequest{Exclude: c.flag}).Exclude; got != c.want {
+		if got := amendRequest(api.UpgradeRequest{Exclude: c.stored}, api.UpgradeRequest{Exclude: c.flag}).Exclude; got != c.want {
 			t.Errorf("%q with --exclude %q excludes %q, want %q", c.stored, c.flag, got, c.want)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // The end of a suspension also frees the daemon's own work, such as the installation of a node that was committed meanwhile.
@@ -37,7 +37,7 @@ func (j *resumeJob) startAfterDaemon(ctx context.Context) (work, error) {
 		}
 	}
 	w, err := j.rolloutJob.start(ctx)
-	if errors.Is(err, web.ErrBusy) {
+	if errors.Is(err, api.ErrBusy) {
 		return w, errDaemonGoesFirst
 	}
 	return w, err
@@ -58,20 +58,20 @@ func (j *resumeJob) startUnlessSuspended(ctx context.Context) (work, error) {
 	return j.rolloutJob.start(ctx)
 }
 
-func (r *resumption) awaitDaemonsJobs(ctx context.Context, d client) (err error) {
+func (r *resumption) awaitDaemonsJobs(ctx context.Context, d daemonClient) (err error) {
 	say(r.s.errOut, "%v; the rollout follows it\n", errDaemonGoesFirst)
 	r.s.meanwhile(func() string { return "waiting for the daemon's job" }, func() { _, err = r.awaitActivity(ctx, d, false, daemonJobLimit) })
 	return err
 }
 
 // awaitActivity reports whether the cluster has become busy, or idle, within a limit.
-func (r *resumption) awaitActivity(ctx context.Context, d client, busy bool, limit time.Duration) (bool, error) {
+func (r *resumption) awaitActivity(ctx context.Context, d daemonClient, busy bool, limit time.Duration) (bool, error) {
 	for deadline := time.Now().Add(limit); time.Now().Before(deadline); {
 		jobs, err := d.remote.Jobs(ctx, r.s.flags.cluster)
 		if err != nil {
 			return false, err
 		}
-		if slices.ContainsFunc(jobs, func(j web.Job) bool { return j.Active }) == busy {
+		if slices.ContainsFunc(jobs, func(j api.Job) bool { return j.Active }) == busy {
 			return true, nil
 		}
 		if err := clock.Sleep(ctx, daemonJobPoll); err != nil {

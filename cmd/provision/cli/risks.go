@@ -4,7 +4,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // risk is a part of a plan that a person must read before saying yes. The table, the Markdown and the
@@ -15,26 +15,26 @@ type risk struct {
 }
 
 // risksOf returns the machines that may be in use, what is destroyed, the warnings, and the bootstrap with its steps.
-func risksOf(p install.Plan) []risk {
+func risksOf(p api.Plan) []risk {
 	all := append([]risk{
 		{"These machines are powered on, Talos does not respond, and they MAY BE IN USE", maybeInUse(p)},
 		{"These machines have NO BMC, so they must be POWERED ON MANUALLY", byHand(p)},
 		{"These machines have NO BMC, and a POWER DRIVER switches them", byDriver(p)},
-		{"This will be LOST", byNodes(p, func(n install.PlanNode) []string { return n.Destroys })},
-		{"Warnings", byNodes(p, func(n install.PlanNode) []string { return n.Warnings })},
+		{"This will be LOST", byNodes(p, func(n api.PlanNode) []string { return n.Destroys })},
+		{"Warnings", byNodes(p, func(n api.PlanNode) []string { return n.Warnings })},
 		{"An EMPTY etcd will be BOOTSTRAPPED", etcdLines(p)},
 	}, stepRisks(p)...)
 	return slices.DeleteFunc(all, func(r risk) bool { return len(r.lines) == 0 })
 }
 
-func etcdLines(p install.Plan) []string {
+func etcdLines(p api.Plan) []string {
 	if p.Etcd == nil {
 		return nil
 	}
 	return []string{p.Etcd.Reason}
 }
 
-func maybeInUse(p install.Plan) []string {
+func maybeInUse(p api.Plan) []string {
 	var names []string
 	order := "All of them are power cycled at once (--all-at-once)."
 	for _, n := range p.Nodes {
@@ -59,10 +59,10 @@ func maybeInUse(p install.Plan) []string {
 }
 
 // byDriver returns what the run does with the outlets of the machines that are to boot from the network.
-func byDriver(p install.Plan) []string {
-	return byNodes(p, func(n install.PlanNode) []string {
+func byDriver(p api.Plan) []string {
+	return byNodes(p, func(n api.PlanNode) []string {
 		switch {
-		case n.Outlet == nil || n.Action != install.ActionInstall:
+		case n.Outlet == nil || n.Action != api.ActionInstall:
 			return nil
 		case n.Outlet.Cuts:
 			return []string{"power is CUT and restored, because the outlet is proven; it is unknown whether the machine is in use"}
@@ -72,10 +72,10 @@ func byDriver(p install.Plan) []string {
 }
 
 // byHand returns what to know about the machines without a BMC that are to boot from the network.
-func byHand(p install.Plan) []string {
+func byHand(p api.Plan) []string {
 	var names []string
 	for _, n := range p.Nodes {
-		if n.Manual && n.Outlet == nil && n.Action == install.ActionInstall {
+		if n.Manual && n.Outlet == nil && n.Action == api.ActionInstall {
 			names = append(names, n.Node)
 		}
 	}
@@ -90,7 +90,7 @@ func byHand(p install.Plan) []string {
 }
 
 // byNodes returns each text once, with the nodes that have it.
-func byNodes(p install.Plan, texts func(install.PlanNode) []string) (lines []string) {
+func byNodes(p api.Plan, texts func(api.PlanNode) []string) (lines []string) {
 	type entry struct{ node, text string }
 	var entries []entry
 	for _, n := range p.Nodes {
@@ -104,7 +104,7 @@ func byNodes(p install.Plan, texts func(install.PlanNode) []string) (lines []str
 	return lines
 }
 
-func printRisks(w io.Writer, p install.Plan) {
+func printRisks(w io.Writer, p api.Plan) {
 	for _, r := range risksOf(p) {
 		say(w, "\n%s:\n", r.heading)
 		for _, line := range r.lines {

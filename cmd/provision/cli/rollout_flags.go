@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 )
 
@@ -29,7 +30,7 @@ func checkContinueFlags(plan rollout.Plan, given []string) error {
 		return usageError("--%s would have no effect on the %s: omit it", strings.Join(ignored, ", --"), titleOf(plan.Cluster, plan.Software, plan.Target))
 	}
 	for _, f := range plan.Findings {
-		if f.Code == rollout.CodeStillExcluded && (slices.Contains(given, "node") || slices.Contains(given, "selector")) {
+		if f.Code == finding.CodeStillExcluded && (slices.Contains(given, "node") || slices.Contains(given, "selector")) {
 			return usageError("--node and --selector cannot add nodes with --continue, and %s: %s", f.Text, f.Hint)
 		}
 	}

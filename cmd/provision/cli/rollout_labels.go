@@ -4,17 +4,17 @@ import (
 	"context"
 	"sync"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // stateLabels reads nodes and events with their states in the words of their kind of rollout. They only name their run,
 // so the kind comes from the history. Output for programs keeps the stored states.
 type stateLabels struct {
 	s *session
-	d client
+	d daemonClient
 
 	mu    sync.Mutex
 	kinds map[string]string // by run
@@ -25,7 +25,7 @@ type stateLabels struct {
 // turn is the part of one node in a run.
 type turn struct{ run, node string }
 
-func (s *session) labelsOf(d client) *stateLabels {
+func (s *session) labelsOf(d daemonClient) *stateLabels {
 	return &stateLabels{s: s, d: d, kinds: map[string]string{}, entered: map[turn]string{}}
 }
 
@@ -62,8 +62,8 @@ func (l *stateLabels) nodes(ctx context.Context) ([]store.Node, error) {
 	return nodes, err
 }
 
-func (l *stateLabels) streamEvents(ctx context.Context, o web.StreamOptions, visit func(web.Event) error) error {
-	return l.d.StreamEvents(ctx, o, func(e web.Event) error {
+func (l *stateLabels) streamEvents(ctx context.Context, o api.StreamOptions, visit func(api.Event) error) error {
+	return l.d.StreamEvents(ctx, o, func(e api.Event) error {
 		e.Event = l.labelEvent(ctx, e.Event)
 		return visit(e)
 	})

@@ -12,7 +12,7 @@ func TestANodeKeepsItsLabelWithinAStateAndJSONHasNone(t *testing.T) {
 	for asJSON, want := range map[bool]string{false: "Undrained", true: "Drained"} {
 		s := &session{app: &app{}}
 		s.asJSON = asJSON
-		labels := s.labelsOf(client{})
+		labels := s.labelsOf(daemonClient{})
 		for _, e := range []store.Event{
 			{Node: "n1", Previous: "Cordoned", State: "Drained", Message: kinds.NotDrained},
 			{Node: "n1", Previous: "Drained", State: "Drained", Message: "installing"},

@@ -8,18 +8,19 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
-	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // plannedRows returns the rows of the nodes that a plan works on, before the run begins. If the plan
 // resumes an interrupted run, the records say how far its nodes are.
-func plannedRows(p install.Plan, records []store.Node) []board.Node {
+func plannedRows(p api.Plan, records []store.Node) []board.Node {
 	known := make(map[string]store.Node, len(records))
 	for _, r := range records {
 		if p.Resumes != "" && r.Run == p.Resumes {
@@ -28,21 +29,21 @@ func plannedRows(p install.Plan, records []store.Node) []board.Node {
 	}
 	rows := make([]board.Node, 0, len(p.Nodes))
 	for _, n := range p.Nodes {
-		if n.Action == install.ActionSkip {
+		if n.Action == api.ActionSkip {
 			continue
 		}
-		row := board.Node{Cluster: n.Cluster, Name: n.Node, State: string(install.Pending), Message: n.Reason, Facts: planFacts(n)}
+		row := board.Node{Cluster: n.Cluster, Name: n.Node, State: string(lifecycle.Pending), Message: n.Reason, Facts: planFacts(n)}
 		if n.Until != "" {
 			row.Goal = string(n.Until.State())
 		}
 		r, begun := known[n.Node]
 		switch {
-		case n.Action == install.ActionDone:
+		case n.Action == api.ActionDone:
 			row.State = row.Goal
-		case n.Action == install.ActionHold:
-			row.State, row.Cause, row.Hint = string(install.Held), string(n.Cause), n.Hint
-		case n.Action == install.ActionFail:
-			row.State, row.Cause, row.Hint = string(install.Failed), string(n.Cause), n.Hint
+		case n.Action == api.ActionHold:
+			row.State, row.Cause, row.Hint = string(lifecycle.Held), string(n.Cause), n.Hint
+		case n.Action == api.ActionFail:
+			row.State, row.Cause, row.Hint = string(lifecycle.Failed), string(n.Cause), n.Hint
 		case begun:
 			row.State, row.Since, row.Attempts, row.Message = r.State, r.Since, r.Attempts, r.Message
 		}
@@ -56,7 +57,7 @@ func upgradeRows(p rollout.Plan) []board.Node {
 	rows := make([]board.Node, 0, len(p.Nodes))
 	for _, n := range p.Nodes {
 		row := board.Node{
-			Cluster: p.Cluster, Name: n.Node, State: string(rollout.Pending), Goal: string(rollout.Upgraded),
+			Cluster: p.Cluster, Name: n.Node, State: string(lifecycle.Pending), Goal: string(lifecycle.Upgraded),
 			Message: "from " + p.Software.String() + " " + n.Version.String() + " to " + stopsText(n.Stops),
 			Facts: []board.Fact{
 				{Label: "role", Value: n.Role}, {Label: "address", Value: n.Host}, {Label: "plan", Value: string(n.Action)},
@@ -71,13 +72,13 @@ func upgradeRows(p rollout.Plan) []board.Node {
 		case rollout.ActionExclude:
 			continue
 		case rollout.ActionDone:
-			row.State, row.Message = kind.Label(string(rollout.Upgraded), ""), "already runs "+p.Software.String()+" "+n.Version.String()
+			row.State, row.Message = kind.Label(string(lifecycle.Upgraded), ""), "already runs "+p.Software.String()+" "+n.Version.String()
 			if !kind.Versioned() {
 				row.Message = "needs no " + kind.Noun
 			}
 		case rollout.ActionHold:
-			row.State, row.Message = string(rollout.Held), cluster.Codes(n.Findings)
-			if i := slices.IndexFunc(n.Findings, func(f rollout.Finding) bool { return f.Blocks == rollout.ScopeNode }); i >= 0 {
+			row.State, row.Message = string(lifecycle.Held), cluster.Codes(n.Findings)
+			if i := slices.IndexFunc(n.Findings, func(f finding.Finding) bool { return f.Blocks == finding.ScopeNode }); i >= 0 {
 				row.Error, row.Hint = n.Findings[i].Text, n.Findings[i].Hint
 			}
 		case rollout.ActionResume:
@@ -90,7 +91,7 @@ func upgradeRows(p rollout.Plan) []board.Node {
 }
 
 // planFacts returns what a plan knows of a node, for the board.
-func planFacts(n install.PlanNode) []board.Fact {
+func planFacts(n api.PlanNode) []board.Fact {
 	facts := []board.Fact{
 		{Label: "goal", Value: string(n.Until)},
 		{Label: "plan", Value: string(n.Action) + ": " + n.Reason},
@@ -141,7 +142,7 @@ func lookupBy(from daemon.Client) func(ctx context.Context, cluster, node string
 }
 
 // detailFacts returns the facts of a node from the state and the inventory.
-func detailFacts(d web.NodeDetail) []board.Fact {
+func detailFacts(d api.NodeDetail) []board.Fact {
 	facts := []board.Fact{{Label: "conflict", Value: d.Conflict}}
 	if h := d.Hold; h != nil {
 		facts = append(facts, board.Fact{Label: "held by", Value: fmt.Sprintf("%s: %s", h.By, h.Reason)})

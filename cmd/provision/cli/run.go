@@ -9,11 +9,11 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/board"
 	"github.com/talos-provision/provision/internal/memo/dialonce"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func installCommand(a *app) *cobra.Command {
@@ -66,13 +66,13 @@ func (a *app) provision(ctx context.Context) error {
 		return err
 	}
 	f := a.flags
-	if _, err := install.ParseGoal(f.until); err != nil {
+	if _, err := api.ParseGoal(f.until); err != nil {
 		return usageError("--until: %v", err)
 	}
 	if _, err := lifecycle.ParseShare(f.maxFailures); err != nil {
 		return usageError("--max-failures: %v", err)
 	}
-	request := web.RunRequest{
+	request := api.RunRequest{
 		Cluster: f.cluster, Nodes: f.nodes, Selector: f.selector, Exclude: f.exclude, OutsideWindow: f.outsideWindow,
 		Reinstall: f.reinstall, AcceptDataLoss: f.acceptDataLoss, WipeVolumes: f.wipeVolumes, AllAtOnce: f.allAtOnce, Until: f.until, MaxFailures: f.maxFailures,
 		NoDrain: f.noDrain, EvictBarePods: f.evictBarePods, DrainTimeout: f.drainTimeout, WipeDataDisks: f.wipeDataDisks,
@@ -81,9 +81,9 @@ func (a *app) provision(ctx context.Context) error {
 	return s.install(ctx, request)
 }
 
-func (s *session) install(ctx context.Context, request web.RunRequest) error {
+func (s *session) install(ctx context.Context, request api.RunRequest) error {
 	f := s.flags
-	return s.withInventory(ctx, need{duty: s.unlessDry(daemon.Boots), read: s.choose, kubeconfig: f.kubeconfig}, func(ctx context.Context, d client) error {
+	return s.withInventory(ctx, need{duty: s.unlessDry(daemon.Boots), read: s.choose, kubeconfig: f.kubeconfig}, func(ctx context.Context, d daemonClient) error {
 		if f.compares || f.dryRun {
 			ctx = dialonce.Remember(ctx)
 		}
@@ -112,7 +112,7 @@ func (s *session) install(ctx context.Context, request web.RunRequest) error {
 
 // runPlan shows a plan, asks the person, and lets the daemon carry it out. If the plan has changed
 // meanwhile, it shows the new one and asks again.
-func (s *session) runPlan(ctx context.Context, d client, request web.RunRequest, answer web.PlanAnswer) (err error) {
+func (s *session) runPlan(ctx context.Context, d daemonClient, request api.RunRequest, answer api.PlanAnswer) (err error) {
 	if !s.asJSON {
 		if err := s.planTable(answer.Plan); err != nil {
 			return err
@@ -132,9 +132,9 @@ func (s *session) runPlan(ctx context.Context, d client, request web.RunRequest,
 		}
 	}
 	request.Digest = answer.Digest
-	var info web.RunInfo
+	var info api.RunInfo
 	s.meanwhile(func() string { return cmp.Or(s.planning(ctx, d), s.pulls.text()) }, func() { info, err = d.Start(ctx, request) })
-	if failed, is := errors.AsType[*web.Error](err); is && failed.Plan != nil && !s.flags.yes {
+	if failed, is := errors.AsType[*api.Error](err); is && failed.Plan != nil && !s.flags.yes {
 		say(s.errOut, "\nThe plan has changed. It is now:\n\n")
 		return s.runPlan(ctx, d, request, *failed.Plan)
 	}
@@ -155,9 +155,9 @@ func (s *session) runPlan(ctx context.Context, d client, request web.RunRequest,
 }
 
 // reportSkippedReinstall keeps a script from taking a node for reinstalled that was no part of the job.
-func reportSkippedReinstall(plan install.Plan) error {
+func reportSkippedReinstall(plan api.Plan) error {
 	for _, n := range plan.Nodes {
-		if n.Reinstall && n.Action == install.ActionSkip {
+		if n.Reinstall && n.Action == api.ActionSkip {
 			return &statusError{exitRefused, n.Node + " was not reinstalled: " + n.Reason}
 		}
 	}
@@ -165,9 +165,9 @@ func reportSkippedReinstall(plan install.Plan) error {
 }
 
 // showRun shows a run until it ends, and then how it ended.
-func (s *session) showRun(ctx context.Context, d client, info web.RunInfo, rows []board.Node) error {
-	var ended web.RunInfo
-	w := work{name: "run " + info.ID, events: web.StreamOptions{After: info.After, Run: info.ID}, wait: func(ctx context.Context) (err error) {
+func (s *session) showRun(ctx context.Context, d daemonClient, info api.RunInfo, rows []board.Node) error {
+	var ended api.RunInfo
+	w := work{name: "run " + info.ID, events: api.StreamOptions{After: info.After, Run: info.ID}, wait: func(ctx context.Context) (err error) {
 		ended, err = d.Wait(ctx, info.ID)
 		return err
 	}}
@@ -185,7 +185,7 @@ func (s *session) showRun(ctx context.Context, d client, info web.RunInfo, rows 
 }
 
 // conclude prints how a run ended, and returns an error with the exit status.
-func (s *session) conclude(ended web.RunInfo) error {
+func (s *session) conclude(ended api.RunInfo) error {
 	summary := install.Summary{Run: ended.ID}
 	if r := ended.Summary; r != nil {
 		summary.Done, summary.Failed, summary.Held, summary.Unfinished, summary.Skipped = r.Done, r.Failed, r.Held, r.Unfinished, r.Skipped
@@ -197,8 +197,8 @@ func (s *session) conclude(ended web.RunInfo) error {
 }
 
 // runStatus returns an error with the exit status of a run.
-func runStatus(ended web.RunInfo) error {
-	switch summary := cmp.Or(ended.Summary, &web.RunSummary{}); {
+func runStatus(ended api.RunInfo) error {
+	switch summary := cmp.Or(ended.Summary, &api.RunSummary{}); {
 	case ended.Stopped:
 		return &statusError{exitInterrupted, "interrupted: run the same command again to continue"}
 	case ended.Error != "":

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -62,13 +62,13 @@ func TestAnEventIsShownOnce(t *testing.T) {
 func TestThePlanIsOnTheBoard(t *testing.T) {
 	t.Parallel()
 	since := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
-	p := install.Plan{Cluster: "demo", Resumes: "r1", Nodes: []install.PlanNode{
-		{Cluster: "demo", Node: "a", Action: install.ActionInstall, Until: install.UntilReady, Reason: "would be installed", Vendor: "Dell", Model: "R650"},
-		{Cluster: "demo", Node: "b", Action: install.ActionSkip},
-		{Cluster: "demo", Node: "c", Action: install.ActionResume, Until: install.UntilMaintenance},
-		{Cluster: "demo", Node: "d", Action: install.ActionDone, Until: install.UntilInstalled},
-		{Cluster: "demo", Node: "e", Action: install.ActionHold, Cause: install.CauseIdentity, Hint: "correct the serial"},
-		{Cluster: "demo", Node: "f", Action: install.ActionFail, Cause: install.CauseNoBMC},
+	p := api.Plan{Cluster: "demo", Resumes: "r1", Nodes: []api.PlanNode{
+		{Cluster: "demo", Node: "a", Action: api.ActionInstall, Until: api.UntilReady, Reason: "would be installed", Vendor: "Dell", Model: "R650"},
+		{Cluster: "demo", Node: "b", Action: api.ActionSkip},
+		{Cluster: "demo", Node: "c", Action: api.ActionResume, Until: api.UntilMaintenance},
+		{Cluster: "demo", Node: "d", Action: api.ActionDone, Until: api.UntilInstalled},
+		{Cluster: "demo", Node: "e", Action: api.ActionHold, Cause: api.CauseIdentity, Hint: "correct the serial"},
+		{Cluster: "demo", Node: "f", Action: api.ActionFail, Cause: api.CauseNoBMC},
 	}}
 	rows := plannedRows(p, []store.Node{
 		{Cluster: "demo", Name: "a", Run: "r0", State: "Failed"}, // of another run

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/notify/metrics"
@@ -83,7 +84,7 @@ func (a *app) serve(ctx context.Context) (err error) {
 	}
 	var admin *web.Server
 	options.SettingsDrift = inventory.settings.drift
-	options.Checks = func() []web.Check { return append(s.config.Checks(), checkCertificate(admin)...) }
+	options.Checks = func() []api.Check { return append(s.config.Checks(), checkCertificate(admin)...) }
 	options.Contact = func() kubernetes.Contact { return s.contact(admin.Addr()) }
 	d, err := daemon.New(options)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/setup/doctor"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -38,7 +39,7 @@ func describeCertificate(end, now time.Time) (text string, isDue bool) {
 }
 
 // checkCertificate returns no check without TLS. It never fails, because machines and the socket need no certificate.
-func checkCertificate(admin *web.Server) []web.Check {
+func checkCertificate(admin *web.Server) []api.Check {
 	certificate := admin.Certificate()
 	if certificate == nil {
 		return nil
@@ -49,7 +50,7 @@ func checkCertificate(admin *web.Server) []web.Check {
 		text += ": " + certificateRemedy
 	}
 
-	return []web.Check{{Name: certificateCheck, OK: true, Warns: isDue, What: text}}
+	return []api.Check{{Name: certificateCheck, OK: true, Warns: isDue, What: text}}
 }
 
 // logDueCertificate warns at the start, and then once a day until ctx ends.

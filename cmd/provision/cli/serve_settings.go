@@ -16,9 +16,9 @@ import (
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/safety/allowlist"
 	"github.com/talos-provision/provision/provisioner/setup/checkout"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // daemonSettings compares the settings file of a daemon with the repository's, and with what the daemon has read.
@@ -28,7 +28,7 @@ type daemonSettings struct {
 
 	mu      sync.Mutex
 	applied generated.Digests
-	last    *web.SettingsDrift
+	last    *api.SettingsDrift
 }
 
 func (s *session) newDaemonSettings() *daemonSettings {
@@ -105,7 +105,7 @@ func (d *daemonSettings) allowRemedy() allowlist.Remedy {
 }
 
 // drift returns nil if the daemon runs with the settings that its repository asks for. It logs each new difference.
-func (d *daemonSettings) drift(status source.Status) *web.SettingsDrift {
+func (d *daemonSettings) drift(status source.Status) *api.SettingsDrift {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	found := d.findDrift(status)
@@ -119,12 +119,12 @@ func (d *daemonSettings) drift(status source.Status) *web.SettingsDrift {
 	return found
 }
 
-func (d *daemonSettings) findDrift(status source.Status) *web.SettingsDrift {
+func (d *daemonSettings) findDrift(status source.Status) *api.SettingsDrift {
 	f, isGenerated := d.readGenerated()
 	if !isGenerated {
 		return nil
 	}
-	drift := &web.SettingsDrift{File: d.file, Since: time.Now().UTC()}
+	drift := &api.SettingsDrift{File: d.file, Since: time.Now().UTC()}
 	var steps []string
 	where := ""
 	if drift.Keys = d.outdatedKeys(f, status); len(drift.Keys) > 0 {

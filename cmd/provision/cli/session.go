@@ -9,7 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/safety/allowlist"
 )
 
@@ -86,7 +86,7 @@ func (s *session) choose() error {
 // checkConfigs checks the machine configs of the selected nodes, before the command contacts any
 // machine.
 func (s *session) checkConfigs() error {
-	if s.flags.until == string(install.UntilMaintenance) {
+	if s.flags.until == string(api.UntilMaintenance) {
 		return nil
 	}
 	findings, err := s.checkMachineConfigs(s.config, toInstall(s.selected))

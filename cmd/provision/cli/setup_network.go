@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/provisioner/setup/layout"
 	"github.com/talos-provision/provision/pxe/dhcp"
 )
@@ -93,7 +92,7 @@ func addressAfter(a netip.Addr, n uint32) netip.Addr {
 }
 
 func setRange(s *setup, answer string) error {
-	var r settings.Range
+	var r dhcp.Range
 	if err := r.UnmarshalText([]byte(answer)); err != nil {
 		return err
 	}

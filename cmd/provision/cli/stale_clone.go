@@ -10,9 +10,9 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon/controllers"
 	"github.com/talos-provision/provision/provisioner/setup/checkout"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // warnOfStaleClone is for commands that work by themselves beside a daemon. They must not depend on its answer.
@@ -82,7 +82,7 @@ func readLastCommit(c *settings.File) string {
 }
 
 // adviseOnlyPull replaces the remedies of a condition.
-func adviseOnlyPull(c web.Condition) web.Condition {
+func adviseOnlyPull(c api.Condition) api.Condition {
 	c.Blockers = slices.Clone(c.Blockers)
 	for i := range c.Blockers {
 		c.Blockers[i].Hint = ""

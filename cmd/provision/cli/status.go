@@ -13,9 +13,10 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )
 
@@ -69,7 +70,7 @@ func (a *app) statusUnknown(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	machines, err := askDaemon(ctx, s, func(d client) ([]store.Unknown, error) { return d.Unknown(ctx) })
+	machines, err := askDaemon(ctx, s, func(d daemonClient) ([]store.Unknown, error) { return d.Unknown(ctx) })
 	if err != nil {
 		return err
 	}
@@ -195,11 +196,11 @@ func (s *session) withNodesNotRun(ctx context.Context, nodes []heldNode, picked 
 // fleetStatus has the picked nodes, and what blocks the selected cluster or any.
 type fleetStatus struct {
 	nodes       []heldNode
-	conditions  []web.Condition
+	conditions  []api.Condition
 	history     []store.Past
-	verdicts    []web.ClusterHealth
-	suspensions []web.Suspension
-	restores    web.PendingRestores
+	verdicts    []api.ClusterHealth
+	suspensions []api.Suspension
+	restores    api.PendingRestores
 	// restoring is true if any cluster has an unfinished restore. It may be the selected one, under a former name.
 	restoring bool
 }
@@ -213,7 +214,7 @@ func (f fleetStatus) withRestores(nodes []heldNode) []heldNode {
 }
 
 func (s *session) readStatus(ctx context.Context, picked func(cluster, node string) bool) (now fleetStatus, err error) {
-	now.nodes, err = askDaemon(ctx, s, func(d client) ([]heldNode, error) {
+	now.nodes, err = askDaemon(ctx, s, func(d daemonClient) ([]heldNode, error) {
 		if !d.own() {
 			s.tellWarnings(ctx, d.remote)
 		}
@@ -247,19 +248,19 @@ func (s *session) readStatus(ctx context.Context, picked func(cluster, node stri
 		now.nodes[i].Suspensions = suspensionsOf(now.suspensions, n.Cluster)
 	}
 	now.restoring = len(now.restores.Unfinished) > 0
-	now.restores.Unfinished = slices.DeleteFunc(now.restores.Unfinished, func(r web.UnfinishedRestore) bool { return !s.inCluster(r.Cluster) })
+	now.restores.Unfinished = slices.DeleteFunc(now.restores.Unfinished, func(r api.UnfinishedRestore) bool { return !s.inCluster(r.Cluster) })
 	return now, err
 }
 
 // tellWarnings prints the warnings of the daemon, each only once.
-func (a *app) tellWarnings(ctx context.Context, remote *web.Client) {
+func (a *app) tellWarnings(ctx context.Context, remote *client.Client) {
 	health, err := remote.Ready(ctx)
 	if err != nil {
 		return // the next request fails too, and its error is printed
 	}
 	for _, check := range health.Checks {
 		isInCondition := !a.printsData() && kinds.IsWaitingCheck(check.Name)
-		hasNoState := check.Name == web.StateCheck && !check.OK
+		hasNoState := check.Name == api.StateCheck && !check.OK
 		if !check.Warns && !hasNoState || isInCondition {
 			continue
 		}
@@ -272,13 +273,13 @@ func (a *app) tellWarnings(ctx context.Context, remote *web.Client) {
 // heldNode is a node of the state with its current status, and the hold of its machine.
 type heldNode struct {
 	store.Node
-	Health    web.NodeHealth    `json:"health"`
-	Sync      web.NodeSync      `json:"sync"`
+	Health    api.NodeHealth    `json:"health"`
+	Sync      api.NodeSync      `json:"sync"`
 	Hold      *store.Hold       `json:"hold,omitempty"`
-	StaleEtcd *web.StaleMachine `json:"staleEtcd,omitempty"`
+	StaleEtcd *api.StaleMachine `json:"staleEtcd,omitempty"`
 	// Restore and Suspensions are those of its cluster.
-	Restore     *web.UnfinishedRestore `json:"restore,omitempty"`
-	Suspensions []web.Suspension       `json:"suspensions,omitempty"`
+	Restore     *api.UnfinishedRestore `json:"restore,omitempty"`
+	Suspensions []api.Suspension       `json:"suspensions,omitempty"`
 
 	removed bool
 }

@@ -9,13 +9,13 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // statuses returns the health and the sync status of the nodes. Only a daemon of another process knows any.
-func (d client) statuses(ctx context.Context, cluster string) ([]web.NodeStatus, error) {
+func (d daemonClient) statuses(ctx context.Context, cluster string) ([]api.NodeStatus, error) {
 	if d.own() {
 		return nil, nil
 	}
@@ -23,7 +23,7 @@ func (d client) statuses(ctx context.Context, cluster string) ([]web.NodeStatus,
 }
 
 // withStatuses gives each node its health and its sync status, and adds the nodes that have no state yet.
-func withStatuses(nodes []heldNode, statuses []web.NodeStatus) []heldNode {
+func withStatuses(nodes []heldNode, statuses []api.NodeStatus) []heldNode {
 	at := make(map[[2]string]int, len(nodes))
 	for i, n := range nodes {
 		at[[2]string{n.Cluster, n.Name}], nodes[i] = i, n.unprobed()
@@ -47,7 +47,7 @@ func byClusterAndName(a, b heldNode) int {
 }
 
 func (n heldNode) unprobed() heldNode {
-	s := web.Unprobed(n.Cluster, n.Name)
+	s := api.Unprobed(n.Cluster, n.Name)
 	n.Health, n.Sync = s.Health, s.Sync
 	return n
 }
@@ -61,7 +61,7 @@ func (n heldNode) summary() string {
 		return n.Health.Message + "; " + n.Hold.Text(n.Cluster, n.Name)
 	case n.Health.Status.Failing(), n.Health.Hint != "" && n.Error == "":
 		return n.Health.Message
-	case n.Hold == nil && n.Error == "" && n.Health.Status == lifecycle.Healthy && n.Sync.Status == web.OutOfSync:
+	case n.Hold == nil && n.Error == "" && n.Health.Status == lifecycle.Healthy && n.Sync.Status == api.OutOfSync:
 		return n.Sync.Message
 	}
 	return n.text()
@@ -69,7 +69,7 @@ func (n heldNode) summary() string {
 
 // printUnprobed says why the health of all nodes is unknown, if no daemon probes them.
 func printUnprobed(w io.Writer, nodes []heldNode) {
-	if len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n heldNode) bool { return n.Health.Reason != web.ReasonNotProbed }) {
+	if len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n heldNode) bool { return n.Health.Reason != api.ReasonNotProbed }) {
 		say(w, "\nThe health of each node is unknown: %s. %s checks it now, and %s shows what is left to do.\n",
 			nodes[0].Health.Message, advice.Health.Of(nodes[0].Cluster).Inline(), advice.Plan.Of(nodes[0].Cluster).Inline())
 	}
@@ -84,7 +84,7 @@ func age(t, now time.Time) string {
 }
 
 // statusRows returns the rows of `describe` about what is true now.
-func statusRows(d web.NodeDetail, now time.Time) [][]string {
+func statusRows(d api.NodeDetail, now time.Time) [][]string {
 	if d.Health == nil || d.Sync == nil {
 		return nil
 	}

@@ -4,16 +4,16 @@ import (
 	"io"
 	"strings"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // findUnexplainedFailures returns the newest job of each cluster if it has failed, and neither a node nor the condition shows
 // that. A rollout that cannot pull its image is such a job. The history begins with the newest.
-func findUnexplainedFailures(history []store.Past, conditions []web.Condition) (failed []store.Past) {
+func findUnexplainedFailures(history []store.Past, conditions []api.Condition) (failed []store.Past) {
 	settled := map[string]bool{}
 	for _, c := range conditions {
-		settled[c.Cluster] = c.Status != web.ConditionUnknown && c.Status != web.ConditionOutOfSync
+		settled[c.Cluster] = c.Status != api.ConditionUnknown && c.Status != api.ConditionOutOfSync
 	}
 	for _, job := range history {
 		hasNodeRows := job.Failed+job.Held > 0

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func TestStatusShowsAFailedJobThatNothingElseExplains(t *testing.T) {
@@ -17,7 +17,7 @@ func TestStatusShowsAFailedJobThatNothingElseExplains(t *testing.T) {
 		{Cluster: "repeated", Outcome: store.PastDone},
 		failed("repeated", 0), failed("by-a-node", 1), failed("blocked", 0), failed("no-daemon", 0), failed("behind", 0),
 	}
-	conditions := []web.Condition{{Cluster: "blocked", Status: web.ConditionBlocked}, {Cluster: "behind", Status: web.ConditionOutOfSync}}
+	conditions := []api.Condition{{Cluster: "blocked", Status: api.ConditionBlocked}, {Cluster: "behind", Status: api.ConditionOutOfSync}}
 	want := []store.Past{failed("no-daemon", 0), failed("behind", 0)}
 	if got := findUnexplainedFailures(history, conditions); !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)

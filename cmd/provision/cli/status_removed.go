@@ -4,13 +4,13 @@ import (
 	"context"
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // withRemovals marks the nodes that were removed from their cluster, which deletes their records. A running daemon says
 // that in their health.
 func (s *session) withRemovals(ctx context.Context, nodes []heldNode) []heldNode {
-	if !slices.ContainsFunc(nodes, func(n heldNode) bool { return n.State == "" && n.Health.Reason == web.ReasonNotProbed }) {
+	if !slices.ContainsFunc(nodes, func(n heldNode) bool { return n.State == "" && n.Health.Reason == api.ReasonNotProbed }) {
 		return nodes
 	}
 	known, err := s.knownMachines(ctx)
@@ -28,7 +28,7 @@ func (n heldNode) lastJob() string {
 	if n.State != "" {
 		return n.State
 	}
-	return jobWithoutRecord(n.removed || n.Health.Reason == web.ReasonRemoved)
+	return jobWithoutRecord(n.removed || n.Health.Reason == api.ReasonRemoved)
 }
 
 // jobWithoutRecord stands for the state of a node that has no record.

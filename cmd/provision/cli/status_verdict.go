@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner/status/health"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 )
 
 // verdicts returns the health of whole clusters. Only a daemon of another process knows any.
-func (d client) verdicts(ctx context.Context, cluster string) ([]web.ClusterHealth, error) {
+func (d daemonClient) verdicts(ctx context.Context, cluster string) ([]api.ClusterHealth, error) {
 	if d.own() {
 		return nil, nil
 	}
@@ -20,12 +20,12 @@ func (d client) verdicts(ctx context.Context, cluster string) ([]web.ClusterHeal
 
 // printVerdicts prints the findings on the clusters of some nodes that printRemedies and the conditions lack. Only the condition
 // has a word for a cluster. Of several clusters, it omits those that need nobody.
-func printVerdicts(w io.Writer, all []web.ClusterHealth, nodes []heldNode) {
+func printVerdicts(w io.Writer, all []api.ClusterHealth, nodes []heldNode) {
 	shown := map[string]bool{}
 	for _, n := range nodes {
 		shown[n.Cluster] = true
 	}
-	all = slices.DeleteFunc(slices.Clone(all), func(h web.ClusterHealth) bool {
+	all = slices.DeleteFunc(slices.Clone(all), func(h api.ClusterHealth) bool {
 		_, hasEtcd := h.FullestEtcd()
 		return !shown[h.Cluster] || len(findWarnings(h)) == 0 && (len(shown) > 1 || !hasEtcd)
 	})
@@ -35,12 +35,12 @@ func printVerdicts(w io.Writer, all []web.ClusterHealth, nodes []heldNode) {
 	for _, h := range all {
 		size := ""
 		if etcd, found := h.FullestEtcd(); found {
-			size = " etcd has " + health.Database(etcd).String()
+			size = " etcd has " + verdict.Database(etcd).String()
 		}
 		say(w, "Cluster %s:%s\n", h.Cluster, size)
 		for _, f := range findWarnings(h) {
 			text := strings.TrimPrefix(f.Node+": "+f.Text, ": ")
-			if f.Status == web.ClusterHealthy {
+			if f.Status == api.ClusterHealthy {
 				text = "warning: " + text
 			}
 			say(w, "  %s\n", text)
@@ -51,6 +51,6 @@ func printVerdicts(w io.Writer, all []web.ClusterHealth, nodes []heldNode) {
 	}
 }
 
-func findWarnings(h web.ClusterHealth) []web.HealthIssue {
-	return slices.DeleteFunc(h.Notices(), web.HealthIssue.IsBlocker)
+func findWarnings(h api.ClusterHealth) []api.HealthIssue {
+	return slices.DeleteFunc(h.Notices(), api.HealthIssue.IsBlocker)
 }

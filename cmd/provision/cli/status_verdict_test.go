@@ -6,21 +6,21 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func TestStatusGivesTheVerdictsThatNeedSomebody(t *testing.T) {
 	t.Parallel()
-	crowded := func(node string) web.HealthIssue {
-		return web.HealthIssue{Code: "etcd-size", Status: web.ClusterHealthy, Node: node, Text: "nearly full", Hint: "defragment"}
+	crowded := func(node string) api.HealthIssue {
+		return api.HealthIssue{Code: "etcd-size", Status: api.ClusterHealthy, Node: node, Text: "nearly full", Hint: "defragment"}
 	}
-	all := []web.ClusterHealth{
-		{Cluster: "fine", Status: web.ClusterHealthy, Etcd: []web.EtcdSize{{Size: 1 << 20, Quota: 2 << 30}, {Size: 1 << 30, InUse: 1 << 29, Quota: 2 << 30}}},
-		{Cluster: "full", Status: web.ClusterHealthy, Findings: []web.HealthIssue{crowded("cp-1"), crowded("cp-2")}},
-		{Cluster: "sick", Status: web.ClusterUnhealthy, Findings: []web.HealthIssue{
-			{Code: "node-not-ready", Status: web.ClusterUnhealthy, Node: "w-1", Text: "the table has this"},
-			{Code: "etcd-members", Status: web.ClusterUnhealthy, Text: "a member too many", Hint: "remove it"},
+	all := []api.ClusterHealth{
+		{Cluster: "fine", Status: api.ClusterHealthy, Etcd: []api.EtcdSize{{Size: 1 << 20, Quota: 2 << 30}, {Size: 1 << 30, InUse: 1 << 29, Quota: 2 << 30}}},
+		{Cluster: "full", Status: api.ClusterHealthy, Findings: []api.HealthIssue{crowded("cp-1"), crowded("cp-2")}},
+		{Cluster: "sick", Status: api.ClusterUnhealthy, Findings: []api.HealthIssue{
+			{Code: "node-not-ready", Status: api.ClusterUnhealthy, Node: "w-1", Text: "the table has this"},
+			{Code: "etcd-members", Status: api.ClusterUnhealthy, Text: "a member too many", Hint: "remove it"},
 		}},
 	}
 	for clusters, want := range map[string]string{

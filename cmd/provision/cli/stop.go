@@ -6,8 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/daemon"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func stopCommand(a *app) *cobra.Command {
@@ -34,12 +35,12 @@ active, or a usage or configuration error.`,
 }
 
 // stop has the exit statuses on which scripts rely, also where it only suspends the cluster.
-func (s *session) stop(ctx context.Context, d client) (err error) {
+func (s *session) stop(ctx context.Context, d daemonClient) (err error) {
 	if own, is := d.daemonAPI.(*daemon.Own); is { // a daemon that starts later must stay away
 		if err := s.suspendBrokenCluster(ctx, d); err != nil {
 			return err
 		}
-		if err = own.Stop(web.OnBehalfOf(ctx, userName()), s.flags.cluster); errors.Is(err, web.ErrNotFound) {
+		if err = own.Stop(api.OnBehalfOf(ctx, userName()), s.flags.cluster); errors.Is(err, api.ErrNotFound) {
 			err = errNoDaemon()
 		}
 	} else {
@@ -50,12 +51,12 @@ func (s *session) stop(ctx context.Context, d client) (err error) {
 }
 
 // stopWork stops the run of a cluster, or its upgrade if it has no run.
-func stopWork(ctx context.Context, remote *web.Client, cluster string) error {
+func stopWork(ctx context.Context, remote *client.Client, cluster string) error {
 	err := remote.Stop(ctx, cluster)
-	if !errors.Is(err, web.ErrNotFound) {
+	if !errors.Is(err, api.ErrNotFound) {
 		return err
 	}
-	if errUpgrade := remote.StopUpgrade(ctx, cluster); !errors.Is(errUpgrade, web.ErrNotFound) {
+	if errUpgrade := remote.StopUpgrade(ctx, cluster); !errors.Is(errUpgrade, api.ErrNotFound) {
 		return errUpgrade
 	}
 	return err

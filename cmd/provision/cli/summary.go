@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -57,16 +59,16 @@ func (o outcome) next() string {
 		return "When that is fixed, retry: " + o.flags.propose("install")
 	case len(o.Held) > 0:
 		return "Show the current plan: " + o.flags.propose("plan")
-	case o.endedIn(install.Maintenance) && o.flags.until == "": // only a node without a config stops there
+	case o.endedIn(lifecycle.Maintenance) && o.flags.until == "": // only a node without a config stops there
 		return "The nodes have no machine config yet. To generate it: " + o.flags.propose("cluster init")
-	case o.endedIn(install.Ready):
+	case o.endedIn(lifecycle.Ready):
 		return "Check cluster health: " + o.flags.propose("cluster health")
 	}
 	return "See the nodes: " + o.flags.propose("status")
 }
 
 // endedIn reports whether nodes are done, and all of them are in a state.
-func (o outcome) endedIn(state install.State) bool {
+func (o outcome) endedIn(state lifecycle.State) bool {
 	return len(o.Done) > 0 && !slices.ContainsFunc(o.Done, func(n store.Node) bool { return n.State != string(state) })
 }
 
@@ -127,9 +129,9 @@ func printEnding(w io.Writer, g alike[ending]) {
 
 // printWarnings prints what a run has found in the same way as its plan, which may not have known the machines yet.
 func printWarnings(w io.Writer, nodes []store.Node) {
-	var found install.Plan
+	var found api.Plan
 	for _, n := range nodes {
-		found.Nodes = append(found.Nodes, install.PlanNode{Node: n.Name, Warnings: n.Warnings})
+		found.Nodes = append(found.Nodes, api.PlanNode{Node: n.Name, Warnings: n.Warnings})
 	}
 	printRisks(w, found)
 }
@@ -144,9 +146,9 @@ func printUnfinished(w io.Writer, nodes []store.Node) {
 	}
 }
 
-func printSkipped(w io.Writer, nodes []install.PlanNode) {
+func printSkipped(w io.Writer, nodes []api.PlanNode) {
 	type why struct{ reason, hint string }
-	groups := grouped(nodes, func(n install.PlanNode) why { return why{n.Reason, n.Hint} }, func(n install.PlanNode) string { return n.Node })
+	groups := grouped(nodes, func(n api.PlanNode) why { return why{n.Reason, n.Hint} }, func(n api.PlanNode) string { return n.Node })
 	for i, g := range groups {
 		if i == 0 {
 			say(w, "\n")
@@ -160,5 +162,5 @@ func printSkipped(w io.Writer, nodes []install.PlanNode) {
 
 // mayNeedWipe is true for a failure after which a plain retry may only wait again.
 func mayNeedWipe(n store.Node) bool {
-	return install.Cause(n.Cause) == install.CauseNotInstalled || install.Cause(n.Cause) == install.CauseNetworkAgain
+	return api.Cause(n.Cause) == api.CauseNotInstalled || api.Cause(n.Cause) == api.CauseNetworkAgain
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -29,9 +30,9 @@ func TestTheSummaryTellsEachThingOnce(t *testing.T) {
 		Unfinished: []store.Node{{Name: "node-194", State: "Booting"}, {Name: "node-196", State: "Armed"}, {Name: "node-195", State: "Booting"}},
 	}
 	for i := range 188 {
-		s.Skipped = append(s.Skipped, install.PlanNode{Node: fmt.Sprintf("node-%03d", i+1), Reason: "install is not true in the inventory"})
+		s.Skipped = append(s.Skipped, api.PlanNode{Node: fmt.Sprintf("node-%03d", i+1), Reason: "install is not true in the inventory"})
 	}
-	s.Skipped = append(s.Skipped, install.PlanNode{Node: "spare", Reason: "configured since its run"})
+	s.Skipped = append(s.Skipped, api.PlanNode{Node: "spare", Reason: "configured since its run"})
 	var out bytes.Buffer
 	outcome{s, flags{cluster: "demo"}, 81 * time.Second, false}.print(&out)
 	want := `

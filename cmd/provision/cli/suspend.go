@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func suspendCommand(a *app) *cobra.Command {
@@ -26,7 +26,7 @@ they nor a commit lift it. ` + "`provision status`" + ` shows it.` + exitOfState
 			if err != nil {
 				return err
 			}
-			return s.withDaemon(cmd.Context(), s.needToSuspend(), func(ctx context.Context, d client) error {
+			return s.withDaemon(cmd.Context(), s.needToSuspend(), func(ctx context.Context, d daemonClient) error {
 				suspension, err := d.Suspend(ctx, a.flags.cluster, reason)
 				switch {
 				case err != nil:
@@ -54,11 +54,11 @@ func (s *session) needToSuspend() need {
 }
 
 // suspensions returns those of a cluster, or of all.
-func (d client) suspensions(ctx context.Context, cluster string) ([]web.Suspension, error) {
+func (d daemonClient) suspensions(ctx context.Context, cluster string) ([]api.Suspension, error) {
 	all, err := d.Suspensions(ctx)
 	return suspensionsOf(all, cluster), err
 }
 
-func suspensionsOf(all []web.Suspension, cluster string) []web.Suspension {
-	return slices.DeleteFunc(slices.Clone(all), func(s web.Suspension) bool { return cluster != "" && s.Cluster != "" && s.Cluster != cluster })
+func suspensionsOf(all []api.Suspension, cluster string) []api.Suspension {
+	return slices.DeleteFunc(slices.Clone(all), func(s api.Suspension) bool { return cluster != "" && s.Cluster != "" && s.Cluster != cluster })
 }

@@ -9,17 +9,18 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // upgradeFlags are the flags that only `provision upgrade` has.
 type upgradeFlags struct {
-	web.UpgradeRequest
+	api.UpgradeRequest
 	kubeconfig string
 	abandon    bool
 }
@@ -142,9 +143,9 @@ func (a *app) upgrade(cmd *cobra.Command, f upgradeFlags) error {
 	}
 	n := need{duty: s.unlessDry(duty), read: func() error { return s.readNodes(f.Nodes) }, kubeconfig: f.kubeconfig, inUse: exitRefused}
 	if f.abandon {
-		return s.withDaemon(ctx, n, func(ctx context.Context, d client) error { return s.abandonUpgrade(ctx, d, f.UpgradeRequest) })
+		return s.withDaemon(ctx, n, func(ctx context.Context, d daemonClient) error { return s.abandonUpgrade(ctx, d, f.UpgradeRequest) })
 	}
-	return s.withInventory(ctx, n, func(ctx context.Context, d client) error {
+	return s.withInventory(ctx, n, func(ctx context.Context, d daemonClient) error {
 		if f.Config && d.own() && !s.flags.dryRun {
 			s.tellFolder()
 		}
@@ -155,7 +156,7 @@ func (a *app) upgrade(cmd *cobra.Command, f upgradeFlags) error {
 	})
 }
 
-func dutyOf(r web.UpgradeRequest) daemon.Duty {
+func dutyOf(r api.UpgradeRequest) daemon.Duty {
 	if r.Method == cluster.MethodPXE {
 		return daemon.Boots
 	}
@@ -165,14 +166,14 @@ func dutyOf(r web.UpgradeRequest) daemon.Duty {
 // rolloutJob is the jobCommand of an upgrade, a config change or a reboot.
 type rolloutJob struct {
 	s       *session
-	d       client
-	request web.UpgradeRequest
+	d       daemonClient
+	request api.UpgradeRequest
 	flags   []string // those that the operator has given
 	// awaitsWindow leaves a closed maintenance window to the daemon.
 	awaitsWindow bool
 	planned      rollout.Plan
 	approved     bool // for an earlier attempt
-	ended        web.UpgradeInfo
+	ended        api.UpgradeInfo
 }
 
 func (j *rolloutJob) subject() string { return "the nodes of " + j.request.Cluster }
@@ -180,7 +181,7 @@ func (j *rolloutJob) subject() string { return "the nodes of " + j.request.Clust
 // plan plans a second time if the operator wants to begin outside of the maintenance windows.
 func (j *rolloutJob) plan(ctx context.Context) (err error) {
 	r := &j.request
-	var answer web.UpgradePlanAnswer
+	var answer api.UpgradePlanAnswer
 	j.planned, answer, err = j.d.upgradePlan(ctx, *r)
 	r.Digest, j.approved = answer.Digest, answer.Approved
 	if err == nil && r.Continue {
@@ -219,7 +220,7 @@ func (j *rolloutJob) start(ctx context.Context) (work, error) {
 	return work{
 		name: "the " + kinds.Of(plan.Software).Noun + " " + info.ID,
 		// The upgrade has claimed the whole cluster, and each boot from the network has a run ID of its own.
-		events: web.StreamOptions{After: info.After, Cluster: info.Cluster},
+		events: api.StreamOptions{After: info.After, Cluster: info.Cluster},
 		board:  new(viewOf(j.d, titleOf(plan.Cluster, plan.Software, plan.Target), time.Now(), upgradeRows(plan))),
 		wait: func(ctx context.Context) (err error) {
 			j.ended, err = j.d.WaitUpgrade(ctx, info.Cluster, info.ID)
@@ -235,7 +236,7 @@ func (j *rolloutJob) report() error {
 		j.s.tellResult(j.ended, kind.Done)
 		for _, n := range j.ended.Nodes {
 			message = strings.TrimSuffix(message, ": "+n.Error) // the result has just shown it
-			if rollout.State(n.State) == rollout.Held {
+			if lifecycle.State(n.State) == lifecycle.Held {
 				message = strings.Replace(message, n.Node+" "+n.Error, n.Node, 1)
 			}
 		}
@@ -243,7 +244,7 @@ func (j *rolloutJob) report() error {
 	return outcomeStatus(j.ended.Outcome, message, "continue the "+kind.Noun+" with `"+j.s.flags.resumeLine()+"`")
 }
 
-func (d client) upgradePlan(ctx context.Context, r web.UpgradeRequest) (plan rollout.Plan, answer web.UpgradePlanAnswer, err error) {
+func (d daemonClient) upgradePlan(ctx context.Context, r api.UpgradeRequest) (plan rollout.Plan, answer api.UpgradePlanAnswer, err error) {
 	if answer, err = d.PlanUpgrade(ctx, r); err != nil {
 		return plan, answer, planError(ctx, err)
 	}

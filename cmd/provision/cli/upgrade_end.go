@@ -7,29 +7,30 @@ import (
 
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // tellResult prints how the nodes ended.
-func (s *session) tellResult(result web.UpgradeInfo, done string) {
-	counts := map[rollout.State]int{}
+func (s *session) tellResult(result api.UpgradeInfo, done string) {
+	counts := map[lifecycle.State]int{}
 	var cordoned []string
 	for _, n := range result.Nodes {
-		counts[rollout.State(n.State)]++
+		counts[lifecycle.State(n.State)]++
 		if n.Cordoned {
 			cordoned = append(cordoned, n.Node)
 		}
 	}
-	ended := counts[rollout.Upgraded] + counts[rollout.Failed] + counts[rollout.Held]
-	say(s.out, "\n%d %s, %d failed, %d held", counts[rollout.Upgraded], done, counts[rollout.Failed], counts[rollout.Held])
+	ended := counts[lifecycle.Upgraded] + counts[lifecycle.Failed] + counts[lifecycle.Held]
+	say(s.out, "\n%d %s, %d failed, %d held", counts[lifecycle.Upgraded], done, counts[lifecycle.Failed], counts[lifecycle.Held])
 	if open := len(result.Nodes) - ended; open > 0 {
 		say(s.out, ", %d in progress", open)
 	}
 	say(s.out, "\n")
 	for _, n := range result.Nodes {
-		if !rollout.State(n.State).GivenUp() {
+		if !lifecycle.State(n.State).GivenUp() {
 			continue
 		}
 		reason := strings.TrimPrefix(n.Message, n.Node+" ")
@@ -39,8 +40,8 @@ func (s *session) tellResult(result web.UpgradeInfo, done string) {
 		say(s.out, "\n%s %s: %s\n  -> %s\n", n.Node, strings.ToLower(n.State), reason, n.Hint)
 	}
 	for _, f := range result.Findings {
-		isShown := slices.ContainsFunc(result.Nodes, func(n web.UpgradeNode) bool {
-			return rollout.State(n.State) == rollout.Held && strings.Contains(f, n.Node+": "+n.Error)
+		isShown := slices.ContainsFunc(result.Nodes, func(n api.UpgradeNode) bool {
+			return lifecycle.State(n.State) == lifecycle.Held && strings.Contains(f, n.Node+": "+n.Error)
 		})
 		if !isShown {
 			say(s.out, "\n%s\n", lines(f))
@@ -52,8 +53,8 @@ func (s *session) tellResult(result web.UpgradeInfo, done string) {
 }
 
 // abandonUpgrade ends the unfinished upgrade, and prints in which state that leaves its nodes.
-func (s *session) abandonUpgrade(ctx context.Context, d client, r web.UpgradeRequest) (err error) {
-	var info web.UpgradeInfo
+func (s *session) abandonUpgrade(ctx context.Context, d daemonClient, r api.UpgradeRequest) (err error) {
+	var info api.UpgradeInfo
 	kind, _ := r.Kind()
 	if !kinds.Of(kind).Versioned() { // `upgrade --abandon` ends every kind
 		info, err = d.AbandonKind(ctx, s.flags.cluster, kind)
@@ -66,7 +67,7 @@ func (s *session) abandonUpgrade(ctx context.Context, d client, r web.UpgradeReq
 	return s.tellAbandonedRollout(info)
 }
 
-func (s *session) tellAbandonedRollout(info web.UpgradeInfo) error {
+func (s *session) tellAbandonedRollout(info api.UpgradeInfo) error {
 	var answer any = info.Abandoned
 	if info.Abandoned == nil { // it had not reached a node, so there are only the fields that both types have
 		info.Findings = nil
@@ -81,7 +82,7 @@ func (s *session) tellAbandonedRollout(info web.UpgradeInfo) error {
 	}
 	say(s.out, "%s: the %s was abandoned.\n", result.Run, titleOf(result.Cluster, result.Software, result.Target))
 	for _, n := range result.Nodes {
-		if n.State != rollout.Upgraded && n.State != rollout.Held {
+		if n.State != lifecycle.Upgraded && n.State != lifecycle.Held {
 			say(s.out, "%s was left in state %s (%s); check it\n", n.Node, kinds.Of(result.Software).Label(string(n.State), n.Message), n.Message)
 		}
 		if n.Cordoned {

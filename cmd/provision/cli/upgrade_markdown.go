@@ -7,17 +7,17 @@ import (
 	"io"
 	"strings"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // commentUpgrades writes the plans that a daemon would make of this inventory: one for each version of Talos
 // and one for Kubernetes, where nodes differ. If none does, it writes the first plan, which says so.
-func (s *session) commentUpgrades(ctx context.Context, d client, flags web.UpgradeRequest) error {
+func (s *session) commentUpgrades(ctx context.Context, d daemonClient, flags api.UpgradeRequest) error {
 	s.tellLooking("the nodes of " + flags.Cluster)
-	requests := []web.UpgradeRequest{flags}
+	requests := []api.UpgradeRequest{flags}
 	if s.tree != nil && d.own() { // a daemon has another inventory
 		requests = cluster.Requests(s.tree, flags.Cluster)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 )
 
@@ -66,8 +67,8 @@ func (s *session) tellUpgradePlan(plan rollout.Plan) error {
 }
 
 // foldFindings makes one finding of those that differ only in their node.
-func foldFindings(findings []rollout.Finding) (folded []rollout.Finding) {
-	nodes := map[rollout.Finding][]string{}
+func foldFindings(findings []finding.Finding) (folded []finding.Finding) {
+	nodes := map[finding.Finding][]string{}
 	for _, f := range findings {
 		node := f.Node
 		f.Node = ""
@@ -99,8 +100,8 @@ func planNotes(plan rollout.Plan) []string {
 	switch {
 	case plan.Snapshot != "":
 		notes = append(notes, "An etcd snapshot will be saved to "+plan.Snapshot+" before the first control plane changes.")
-	case slices.ContainsFunc(plan.Findings, func(f rollout.Finding) bool {
-		return f.Code == rollout.CodeNoSnapshot || f.Code == rollout.CodeSnapshot
+	case slices.ContainsFunc(plan.Findings, func(f finding.Finding) bool {
+		return f.Code == finding.CodeNoSnapshot || f.Code == finding.CodeSnapshot
 	}): // it says so itself
 	case plan.Continues == "" && slices.ContainsFunc(plan.Nodes, func(n rollout.PlanNode) bool {
 		return n.Role == rollout.ControlPlane && n.Action == rollout.ActionUpgrade

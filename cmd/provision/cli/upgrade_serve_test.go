@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // All flags that a user gives reach the daemon.
@@ -22,7 +22,7 @@ func TestTheFlagsOfAnUpgradeReachTheDaemon(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := web.UpgradeRequest{
+	want := api.UpgradeRequest{
 		To: "v1.14.0", Method: "pxe", API: "legacy", MaxUnavailable: "25%", Canary: "node-04", Order: "rack", KubernetesVersion: "v1.36.0",
 		Stops: true, NoDrain: true, NoHealth: true, SingleNode: true, BMCRescue: true, PowerCycle: true, EvictBarePods: true, KeepEmptyDir: true, OutsideWindow: true, Continue: true,
 		GateTimeout: "1m0s", PullTimeout: "2m0s", DrainTimeout: "3m0s", InstallTimeout: "4m0s", RebootTimeout: "5m0s", VerifyTimeout: "1m30s",

@@ -10,9 +10,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func watchCommand(a *app) *cobra.Command {
@@ -34,10 +35,10 @@ type watched struct {
 	began    time.Time
 	nodes    func(ctx context.Context) ([]store.Node, error)
 	holds    func(ctx context.Context) ([]store.Hold, error)
-	events   func(ctx context.Context, o web.StreamOptions, visit func(web.Event) error) error
+	events   func(ctx context.Context, o api.StreamOptions, visit func(api.Event) error) error
 	lookup   func(ctx context.Context, cluster, node string) ([]board.Fact, error)
-	jobs     func(ctx context.Context) ([]web.Job, error)         // nil if the jobs are unknown
-	upgrades func(ctx context.Context) ([]web.UpgradeInfo, error) // nil if jobs is
+	jobs     func(ctx context.Context) ([]api.Job, error)         // nil if the jobs are unknown
+	upgrades func(ctx context.Context) ([]api.UpgradeInfo, error) // nil if jobs is
 	// former has the jobs that had ended before the watching began.
 	former map[string]bool
 	// over returns true when nothing more can happen. If it is nil, that is never the case.
@@ -53,7 +54,7 @@ func (a *app) watch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.withDaemon(ctx, need{duty: daemon.Reads}, func(ctx context.Context, d client) (err error) {
+	return s.withDaemon(ctx, need{duty: daemon.Reads}, func(ctx context.Context, d daemonClient) (err error) {
 		w := watched{title: s.watchTitle("the shared state"), began: time.Now()}
 		if !d.own() {
 			if w, err = s.watchedBy(ctx, d.remote); err != nil {
@@ -76,8 +77,8 @@ func (w watched) only(picked func(cluster, node string) bool) watched {
 		all, err := nodes(ctx)
 		return slices.DeleteFunc(all, func(n store.Node) bool { return !picked(n.Cluster, n.Name) }), err
 	}
-	w.events = func(ctx context.Context, o web.StreamOptions, visit func(web.Event) error) error {
-		return events(ctx, o, func(e web.Event) error {
+	w.events = func(ctx context.Context, o api.StreamOptions, visit func(api.Event) error) error {
+		return events(ctx, o, func(e api.Event) error {
 			if !picked(e.Cluster, e.Node) {
 				return nil
 			}
@@ -95,16 +96,16 @@ func (s *session) watchTitle(source string) string {
 }
 
 // watchedBy returns what a daemon, or the run of a command, shows.
-func (s *session) watchedBy(ctx context.Context, remote *web.Client) (watched, error) {
+func (s *session) watchedBy(ctx context.Context, remote *client.Client) (watched, error) {
 	runs, err := remote.Runs(ctx)
 	if err != nil {
 		return watched{}, err
 	}
 	w := watched{title: s.watchTitle("the daemon"), began: time.Now(), former: map[string]bool{}, upgrades: remote.Upgrades}
-	if i := slices.IndexFunc(runs, func(r web.RunInfo) bool { return r.Attended }); i >= 0 {
+	if i := slices.IndexFunc(runs, func(r api.RunInfo) bool { return r.Attended }); i >= 0 {
 		w.title, w.over = "a command on "+runs[i].Cluster+", watching", func(ctx context.Context) bool { return !remote.Available(ctx) }
 	}
-	w.jobs = func(ctx context.Context) ([]web.Job, error) { return remote.Jobs(ctx, s.flags.cluster) }
+	w.jobs = func(ctx context.Context) ([]api.Job, error) { return remote.Jobs(ctx, s.flags.cluster) }
 	jobs, err := w.jobs(ctx)
 	for _, j := range jobs {
 		w.former[j.ID] = j.Outcome != store.PastRunning
@@ -139,7 +140,7 @@ func (s *session) watchAll(ctx context.Context, w watched) error {
 			go whenOver(ctx, w.over, end)
 		}
 		go s.followWork(ctx, w)
-		err := w.events(ctx, web.StreamOptions{After: last, Follow: true, Cluster: s.flags.cluster}, func(e web.Event) error {
+		err := w.events(ctx, api.StreamOptions{After: last, Follow: true, Cluster: s.flags.cluster}, func(e api.Event) error {
 			s.tell(e.Event)
 			return nil
 		})
@@ -160,7 +161,7 @@ func (s *session) watchAll(ctx context.Context, w watched) error {
 
 // eventsSoFar returns the newest of the events that exist already, and the number of the last one.
 func (s *session) eventsSoFar(ctx context.Context, w watched) (events []store.Event, last uint64, err error) {
-	err = w.events(ctx, web.StreamOptions{Cluster: s.flags.cluster}, func(e web.Event) error {
+	err = w.events(ctx, api.StreamOptions{Cluster: s.flags.cluster}, func(e api.Event) error {
 		last = e.Seq
 		if len(events) == 2*maxHistory {
 			events = append(events[:0], events[maxHistory:]...)

@@ -8,9 +8,9 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/board"
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 const (
@@ -94,12 +94,12 @@ func (w watched) look(ctx context.Context) (work board.Source, holds []store.Hol
 	}
 	jobs, err := w.jobs(ctx)
 	work = workOf(jobs, w.former)
-	i := slices.IndexFunc(jobs, func(j web.Job) bool { return j.Outcome == store.PastRunning })
+	i := slices.IndexFunc(jobs, func(j api.Job) bool { return j.Outcome == store.PastRunning })
 	if err != nil || i < 0 || !jobs[i].Upgrade {
 		return work, holds, err
 	}
 	upgrades, err := w.upgrades(ctx)
-	if at := slices.IndexFunc(upgrades, func(u web.UpgradeInfo) bool { return u.ID == jobs[i].ID }); at >= 0 {
+	if at := slices.IndexFunc(upgrades, func(u api.UpgradeInfo) bool { return u.ID == jobs[i].ID }); at >= 0 {
 		work.Progress = upgrades[at].Progress.String()
 	}
 	return work, holds, err
@@ -117,7 +117,7 @@ func (w watched) withWaiting() watched {
 			return nil, err
 		}
 		upgrades, err := w.upgrades(ctx)
-		for _, u := range slices.DeleteFunc(upgrades, func(u web.UpgradeInfo) bool { return !u.Active }) {
+		for _, u := range slices.DeleteFunc(upgrades, func(u api.UpgradeInfo) bool { return !u.Active }) {
 			for _, waiting := range u.Progress.Waiting {
 				if i := slices.IndexFunc(nodes, func(n store.Node) bool { return n.Cluster == u.Cluster && n.Name == waiting.Node }); i >= 0 {
 					n := &nodes[i]
@@ -133,7 +133,7 @@ func (w watched) withWaiting() watched {
 
 // workOf returns the job to show: one that has not ended, otherwise the newest that has ended since the watching began.
 // former has the jobs that had ended before. A job that is continued keeps its ID, and leaves former. The newest job comes first.
-func workOf(jobs []web.Job, former map[string]bool) (ended board.Source) {
+func workOf(jobs []api.Job, former map[string]bool) (ended board.Source) {
 	for _, j := range jobs {
 		work := board.Source{Title: fmt.Sprintf("%s %s of %s, watching", j.What(), j.ID, j.Cluster), Began: j.Started}
 		if j.Outcome == store.PastRunning {

@@ -9,17 +9,17 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func TestTheWorkThatIsWatchedIsTheNewestThatGoesOnOrEndedMeanwhile(t *testing.T) {
 	t.Parallel()
 	noon := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
-	running := func(id, kind string) web.Job {
-		return web.Job{Past: store.Past{ID: id, Cluster: "a", Kind: kind, Started: noon, Nodes: 24, Outcome: store.PastRunning}}
+	running := func(id, kind string) api.Job {
+		return api.Job{Past: store.Past{ID: id, Cluster: "a", Kind: kind, Started: noon, Nodes: 24, Outcome: store.PastRunning}}
 	}
-	over := func(j web.Job) web.Job {
+	over := func(j api.Job) api.Job {
 		j.Finished, j.Failed, j.Outcome = noon.Add(time.Hour), 7, store.PastFailed
 		return j
 	}
@@ -28,16 +28,16 @@ func TestTheWorkThatIsWatchedIsTheNewestThatGoesOnOrEndedMeanwhile(t *testing.T)
 	ended := shown
 	ended.Ended, ended.How = noon.Add(time.Hour), "17 done, 7 failed, 0 held"
 	for name, tt := range map[string]struct {
-		jobs   []web.Job
+		jobs   []api.Job
 		former map[string]bool
 		want   board.Source
 	}{
 		"none":                      {nil, nil, board.Source{}},
-		"under way":                 {[]web.Job{over(second), first}, nil, shown},
-		"of another kind":           {[]web.Job{second, over(first)}, nil, board.Source{Title: "restore r2 of a, watching", Began: noon}},
-		"ended meanwhile":           {[]web.Job{over(first)}, nil, ended},
-		"ended before the watching": {[]web.Job{over(first)}, map[string]bool{"r1": true}, board.Source{}},
-		"continued meanwhile":       {[]web.Job{first}, map[string]bool{"r1": true}, shown},
+		"under way":                 {[]api.Job{over(second), first}, nil, shown},
+		"of another kind":           {[]api.Job{second, over(first)}, nil, board.Source{Title: "restore r2 of a, watching", Began: noon}},
+		"ended meanwhile":           {[]api.Job{over(first)}, nil, ended},
+		"ended before the watching": {[]api.Job{over(first)}, map[string]bool{"r1": true}, board.Source{}},
+		"continued meanwhile":       {[]api.Job{first}, map[string]bool{"r1": true}, shown},
 	} {
 		if diff := cmp.Diff(tt.want, workOf(tt.jobs, tt.former)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
@@ -47,17 +47,17 @@ func TestTheWorkThatIsWatchedIsTheNewestThatGoesOnOrEndedMeanwhile(t *testing.T)
 
 func TestTheBoardShowsTheProgressAndTheWaitingNodesOfARollout(t *testing.T) {
 	t.Parallel()
-	progress := web.RolloutProgress{Nodes: 2, Done: 1, MinutesLeft: 5, Waiting: []web.UpgradeNode{{Node: "n2", State: "Pending"}}}
+	progress := api.RolloutProgress{Nodes: 2, Done: 1, MinutesLeft: 5, Waiting: []api.UpgradeNode{{Node: "n2", State: "Pending"}}}
 	w := watched{
 		nodes: func(context.Context) ([]store.Node, error) {
 			return []store.Node{{Cluster: "a", Name: "n1", State: "Upgraded"}, {Cluster: "a", Name: "n2", State: "Upgraded"}}, nil
 		},
 		holds: func(context.Context) ([]store.Hold, error) { return nil, nil },
-		jobs: func(context.Context) ([]web.Job, error) {
-			return []web.Job{{Past: store.Past{ID: "r2", Cluster: "a", Upgrade: true, Outcome: store.PastRunning}}}, nil
+		jobs: func(context.Context) ([]api.Job, error) {
+			return []api.Job{{Past: store.Past{ID: "r2", Cluster: "a", Upgrade: true, Outcome: store.PastRunning}}}, nil
 		},
-		upgrades: func(context.Context) ([]web.UpgradeInfo, error) {
-			return []web.UpgradeInfo{{ID: "r1", Cluster: "b"}, {ID: "r2", Cluster: "a", Active: true, Progress: progress}}, nil
+		upgrades: func(context.Context) ([]api.UpgradeInfo, error) {
+			return []api.UpgradeInfo{{ID: "r1", Cluster: "b"}, {ID: "r2", Cluster: "a", Active: true, Progress: progress}}, nil
 		},
 	}.withWaiting()
 	if nodes, err := w.nodes(t.Context()); err != nil || nodes[0].State != "Upgraded" || nodes[1].State != "Pending" {
@@ -87,9 +87,9 @@ func TestWhoWatchesSomeNodesSeesNoOther(t *testing.T) {
 	all := []store.Node{{Cluster: "a", Name: "n1"}, {Cluster: "a", Name: "n2"}, {Cluster: "b", Name: "n1"}}
 	w := watched{
 		nodes: func(context.Context) ([]store.Node, error) { return all, nil },
-		events: func(_ context.Context, _ web.StreamOptions, visit func(web.Event) error) error {
+		events: func(_ context.Context, _ api.StreamOptions, visit func(api.Event) error) error {
 			for _, n := range all {
-				if err := visit(web.Event{Event: store.Event{Cluster: n.Cluster, Node: n.Name}}); err != nil {
+				if err := visit(api.Event{Event: store.Event{Cluster: n.Cluster, Node: n.Name}}); err != nil {
 					return err
 				}
 			}
@@ -97,7 +97,7 @@ func TestWhoWatchesSomeNodesSeesNoOther(t *testing.T) {
 		},
 	}.only(func(cluster, node string) bool { return cluster == "a" && node == "n1" })
 	seen := 0
-	if err := w.events(t.Context(), web.StreamOptions{}, func(e web.Event) error {
+	if err := w.events(t.Context(), api.StreamOptions{}, func(e api.Event) error {
 		seen++
 		if e.Cluster != "a" || e.Node != "n1" {
 			t.Errorf("an event of %s/%s is shown", e.Cluster, e.Node)

@@ -6,13 +6,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func wipeCommand(a *app) *cobra.Command {
 	var (
-		r      web.WipeRequest
+		r      api.WipeRequest
 		reboot upgradeFlags
 	)
 	c := &cobra.Command{
@@ -61,7 +61,7 @@ safety; 130 interrupted.`,
 }
 
 // wipe plans the wipe and, unless --dry-run is given, carries it out.
-func (a *app) wipe(ctx context.Context, r web.WipeRequest, kubeconfig string) error {
+func (a *app) wipe(ctx context.Context, r api.WipeRequest, kubeconfig string) error {
 	s, err := a.openForCluster(ctx)
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func (a *app) wipe(ctx context.Context, r web.WipeRequest, kubeconfig string) er
 	return s.wipeDisks(ctx, r, kubeconfig)
 }
 
-func (s *session) wipeDisks(ctx context.Context, r web.WipeRequest, kubeconfig string) error {
+func (s *session) wipeDisks(ctx context.Context, r api.WipeRequest, kubeconfig string) error {
 	read := func() error {
 		if err := s.readNodes(r.Node); err != nil {
 			return err
@@ -87,9 +87,9 @@ func (s *session) wipeDisks(ctx context.Context, r web.WipeRequest, kubeconfig s
 }
 
 // runWipe uses the request as read has left it.
-func (s *session) runWipe(ctx context.Context, r *web.WipeRequest, read func() error, kubeconfig string) error {
+func (s *session) runWipe(ctx context.Context, r *api.WipeRequest, read func() error, kubeconfig string) error {
 	n := need{duty: s.unlessDry(daemon.Works), read: read, kubeconfig: kubeconfig, inUse: exitRefused}
-	return s.withInventory(ctx, n, func(ctx context.Context, d client) error {
+	return s.withInventory(ctx, n, func(ctx context.Context, d daemonClient) error {
 		return s.runRepeatableJob(ctx, d, &wipeJob{s: s, wiper: d, request: *r})
 	})
 }
@@ -97,10 +97,10 @@ func (s *session) runWipe(ctx context.Context, r *web.WipeRequest, read func() e
 // wipeJob is the jobCommand of a wipe.
 type wipeJob struct {
 	s       *session
-	wiper   client
-	request web.WipeRequest
-	planned web.WipePlan
-	ended   web.WipeInfo
+	wiper   daemonClient
+	request api.WipeRequest
+	planned api.WipePlan
+	ended   api.WipeInfo
 }
 
 func (j *wipeJob) subject() string { return "the disks of " + j.request.Node }
@@ -140,7 +140,7 @@ func (j *wipeJob) confirm(ctx context.Context) error {
 
 func (j *wipeJob) start(ctx context.Context) (work, error) {
 	info, err := j.wiper.StartWipe(ctx, j.request)
-	return work{name: "the wipe of " + info.Node, events: web.StreamOptions{After: info.After, Run: info.ID}, wait: func(ctx context.Context) (err error) {
+	return work{name: "the wipe of " + info.Node, events: api.StreamOptions{After: info.After, Run: info.ID}, wait: func(ctx context.Context) (err error) {
 		j.ended, err = j.wiper.WaitWipe(ctx, info.ID)
 		return err
 	}}, err
@@ -150,7 +150,7 @@ func (j *wipeJob) report() error {
 	return outcomeStatus(j.ended.Outcome, j.ended.Error, "Talos finishes the disks that it has begun, but nothing is verified: run this again")
 }
 
-func (s *session) tellWipe(plan web.WipePlan) error {
+func (s *session) tellWipe(plan api.WipePlan) error {
 	if s.asJSON && s.flags.dryRun {
 		return s.printJSON(plan)
 	}

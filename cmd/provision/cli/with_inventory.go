@@ -6,14 +6,15 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/status/condition"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // withInventory is withDaemon for a command whose result depends on the inventory (I26). A job only begins if the daemon has the
 // operator's files. A preview of other files is made in this process, with a copy of the daemon's state.
-func (s *session) withInventory(ctx context.Context, n need, command func(context.Context, client) error) error {
-	return s.withDaemon(ctx, n, func(ctx context.Context, d client) (err error) {
+func (s *session) withInventory(ctx context.Context, n need, command func(context.Context, daemonClient) error) error {
+	return s.withDaemon(ctx, n, func(ctx context.Context, d daemonClient) (err error) {
 		if !d.own() {
 			s.guardWorkingTree(ctx)
 		}
@@ -24,7 +25,7 @@ func (s *session) withInventory(ctx context.Context, n need, command func(contex
 		case s.flags.dryRun:
 			s.judged = s.tellFolder()
 		case s.cloneIsStale.Load(): // the daemon is down, and would have refused this clone
-			err = s.checkAgreement(web.InventoryInfo{}, localDifference{text: "lacks the daemon's last commit", remedy: "run `git pull`"})
+			err = s.checkAgreement(api.InventoryInfo{}, localDifference{text: "lacks the daemon's last commit", remedy: "run `git pull`"})
 		}
 		if err != nil {
 			return err
@@ -37,10 +38,10 @@ func (s *session) withInventory(ctx context.Context, n need, command func(contex
 }
 
 // chooseInventory has a daemon fetch, and says which inventory the command uses.
-func (s *session) chooseInventory(ctx context.Context, remote *web.Client, n need) (read inventoryRead, err error) {
-	var info web.InventoryInfo
+func (s *session) chooseInventory(ctx context.Context, remote *client.Client, n need) (read inventoryRead, err error) {
+	var info api.InventoryInfo
 	s.meanwhile(func() string { return "the daemon is fetching its inventory" }, func() { info, err = remote.FetchInventory(ctx) })
-	if errors.Is(err, web.ErrNotFound) { // it is another command's, or has none yet, and the next request says so
+	if errors.Is(err, api.ErrNotFound) { // it is another command's, or has none yet, and the next request says so
 		return inventoryRead{Daemon: true}, nil
 	} else if err != nil {
 		return read, err
@@ -73,7 +74,7 @@ func (s *session) chooseInventory(ctx context.Context, remote *web.Client, n nee
 }
 
 // checkAgreement refuses a job that would follow another inventory than its operator means.
-func (s *session) checkAgreement(info web.InventoryInfo, difference localDifference) error {
+func (s *session) checkAgreement(info api.InventoryInfo, difference localDifference) error {
 	const emergency = "\nIn an emergency, --ignore-controller uses the inventory that the daemon has, or your files if it is down."
 	isChecked := !s.flags.dryRun && !s.flags.ignoreController
 	if err := condition.RefuseRejected(info); err != nil && isChecked {
@@ -89,7 +90,7 @@ func (s *session) checkAgreement(info web.InventoryInfo, difference localDiffere
 	return nil
 }
 
-func (s *session) previewLocally(ctx context.Context, remote *web.Client, n need, command func(context.Context, client) error) error {
+func (s *session) previewLocally(ctx context.Context, remote *client.Client, n need, command func(context.Context, daemonClient) error) error {
 	file, err := os.CreateTemp("", "provision-state-")
 	if err != nil {
 		return err
@@ -99,30 +100,30 @@ func (s *session) previewLocally(ctx context.Context, remote *web.Client, n need
 	defer cancel()
 	s.meanwhile(func() string { return "reading the daemon's state" }, func() { err = remote.Backup(copying, file) })
 	switch err := errors.Join(err, file.Close()); {
-	case errors.Is(err, web.ErrForbidden):
+	case errors.Is(err, api.ErrForbidden):
 		s.warnOnce("read-only access cannot copy the daemon's state, so its holds and jobs are left out")
 	case err != nil:
 		return fmt.Errorf("read the daemon's state for a preview of the local files: %w", err)
 	default:
 		n.stateCopy = file.Name()
 	}
-	return s.withOwnDaemon(ctx, n, func(ctx context.Context, d client) error {
-		return command(ctx, client{daemonAPI: localPreview{d.daemonAPI, remote}})
+	return s.withOwnDaemon(ctx, n, func(ctx context.Context, d daemonClient) error {
+		return command(ctx, daemonClient{daemonAPI: localPreview{d.daemonAPI, remote}})
 	})
 }
 
 // localPreview is a command's own daemon on a copy of another one's state.
 type localPreview struct {
 	daemonAPI
-	original *web.Client
+	original *client.Client
 }
 
 // Conditions asks the original, because its running jobs look interrupted in the copy.
-func (p localPreview) Conditions(ctx context.Context, cluster string) ([]web.Condition, error) {
+func (p localPreview) Conditions(ctx context.Context, cluster string) ([]api.Condition, error) {
 	return p.original.Conditions(ctx, cluster)
 }
 
 // Diagnose asks the original, like Conditions.
-func (p localPreview) Diagnose(ctx context.Context, cluster string) (web.Condition, error) {
+func (p localPreview) Diagnose(ctx context.Context, cluster string) (api.Condition, error) {
 	return p.original.Diagnose(ctx, cluster)
 }

@@ -69,12 +69,12 @@ func (c *File) DHCPOptions() (*dhcp.Options, error) {
 		options.Mode = dhcp.ModeProxy
 		return options, nil
 	}
-	options.Subnets = c.subnets()
+	options.Subnets = c.Subnets()
 	return options, nil
 }
 
-// subnets returns the networks in which DHCP gives addresses.
-func (c *File) subnets() []dhcp.Subnet {
+// Subnets returns the networks in which DHCP gives addresses.
+func (c *File) Subnets() []dhcp.Subnet {
 	subnets := make([]dhcp.Subnet, 0, len(c.DHCP.Subnets))
 	for _, n := range c.DHCP.Subnets {
 		subnets = append(subnets, dhcp.Subnet{

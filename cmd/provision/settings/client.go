@@ -3,7 +3,7 @@ package settings
 import (
 	"context"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api/client"
 )
 
 // Client says how the command line reaches a daemon on another host.
@@ -22,11 +22,11 @@ type Client struct {
 }
 
 // Remote returns a client of the daemon that --server names, or nil if none is named.
-func (c *File) Remote() (*web.Client, error) {
+func (c *File) Remote() (*client.Client, error) {
 	if c.Client.Server == "" {
 		return nil, nil //nolint:nilnil // without --server this process works itself
 	}
-	client, err := web.NewClient(web.Endpoint{
+	client, err := client.New(client.Endpoint{
 		URL: c.Client.Server, TokenFile: c.Client.TokenFile, CAFile: c.Client.CAFile, CertFile: c.Client.CertFile, KeyFile: c.Client.KeyFile,
 	})
 	if err != nil {
@@ -37,8 +37,8 @@ func (c *File) Remote() (*web.Client, error) {
 
 // LocalDaemon returns a client of the process that uses the state of this host, which is a service or a
 // single command. It returns nil if nobody answers.
-func (c *File) LocalDaemon(ctx context.Context) *web.Client {
-	client, err := web.NewClient(web.Endpoint{Socket: c.Socket()})
+func (c *File) LocalDaemon(ctx context.Context) *client.Client {
+	client, err := client.New(client.Endpoint{Socket: c.Socket()})
 	if err != nil || !client.Available(ctx) {
 		return nil // this includes a path that is too long for a socket, because nobody can listen there
 	}
@@ -47,7 +47,7 @@ func (c *File) LocalDaemon(ctx context.Context) *web.Client {
 
 // Daemon returns a client of the daemon that --server names, otherwise of the one on this host. It returns
 // nil if there is none.
-func (c *File) Daemon(ctx context.Context) (*web.Client, error) {
+func (c *File) Daemon(ctx context.Context) (*client.Client, error) {
 	client, err := c.Remote()
 	if client != nil || err != nil {
 		return client, err

@@ -1,7 +1,6 @@
 package settings
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -83,31 +82,13 @@ type Subnet struct {
 	CIDR netip.Prefix `yaml:"cidr"`
 	// Range is the addresses that are leased, as `FIRST-LAST`. Without it, only nodes whose `mac` and `ip` are in the
 	// inventory get an address.
-	Range Range `yaml:"range"`
+	Range dhcp.Range `yaml:"range"`
 	// Gateway is the router for the machines.
 	Gateway netip.Addr `yaml:"gateway"`
 	// DNS is a list of DNS servers for the machines.
 	DNS []netip.Addr `yaml:"dns"`
 	// Lease is the lease time, at least one minute. The default is one hour.
 	Lease time.Duration `yaml:"lease"`
-}
-
-// Range is a range of addresses, written FIRST-LAST.
-type Range struct{ First, Last netip.Addr }
-
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (r *Range) UnmarshalText(text []byte) error {
-	first, last, found := strings.Cut(string(text), "-")
-	if !found {
-		return fmt.Errorf("range %q is not FIRST-LAST, such as 192.168.42.100-192.168.42.200", text)
-	}
-	var err, errLast error
-	r.First, err = netip.ParseAddr(strings.TrimSpace(first))
-	r.Last, errLast = netip.ParseAddr(strings.TrimSpace(last))
-	if err := errors.Join(err, errLast); err != nil {
-		return fmt.Errorf("range %q: %w", text, err)
-	}
-	return nil
 }
 
 func (c *File) checkDHCP() error {
@@ -187,17 +168,4 @@ func ParseListen(text string) (netip.AddrPort, error) {
 		return listen, fmt.Errorf("%w; use ADDRESS:PORT, or :PORT for every address", err)
 	}
 	return listen, nil
-}
-
-// String returns the range as it is configured.
-func (r Range) String() string { return r.First.String() + "-" + r.Last.String() }
-
-// Size returns the number of addresses.
-func (r Range) Size() int {
-	first, last := r.First.As4(), r.Last.As4()
-	size := 1
-	for i := range first {
-		size += (int(last[i]) - int(first[i])) << (8 * (3 - i))
-	}
-	return size
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/safety/outlet"
+	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
@@ -88,8 +89,8 @@ type Power struct {
 }
 
 // Limits returns the limits for the controller.
-func (p Power) Limits() install.Power {
-	return install.Power{
+func (p Power) Limits() power.Limits {
+	return power.Limits{
 		Parallel: p.Parallel, Window: p.Window, Jitter: p.Jitter, PerChassis: p.PerChassis, PerRack: p.PerRack, RackLabel: p.RackLabel,
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/talos-provision/provision/internal/input/setting"
 	"github.com/talos-provision/provision/internal/input/yamlhint"
 	"github.com/talos-provision/provision/inventory/maintenance"
+	"github.com/talos-provision/provision/pxe/dhcp"
 )
 
 // readFile reads the file over the defaults, and returns the place of each setting.
@@ -94,7 +95,7 @@ var expected = map[reflect.Type]string{
 	reflect.TypeFor[time.Duration](): "a duration with a unit, such as 15m or 10s",
 	reflect.TypeFor[netip.Addr]():    "an address, such as 10.20.0.2",
 	reflect.TypeFor[netip.Prefix]():  "a network, such as 10.20.0.0/24",
-	reflect.TypeFor[Range]():         "two full addresses, such as 10.20.0.100-10.20.0.199",
+	reflect.TypeFor[dhcp.Range]():    "two full addresses, such as 10.20.0.100-10.20.0.199",
 	reflect.TypeFor[[]netip.Addr]():  "a list of addresses, such as [10.20.0.1, 10.20.0.2]",
 	reflect.TypeFor[[]Subnet]():      "a list, such as [{cidr: 10.20.0.0/24, range: 10.20.0.100-10.20.0.199}]",
 }

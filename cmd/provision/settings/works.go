@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/system/platform"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
-	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/pxe"
 	"github.com/talos-provision/provision/pxe/dhcp"
 )
@@ -141,12 +141,12 @@ func (c *File) HasLink() error {
 
 // Checks returns the health checks of a process that answers machines. A missing address is only a warning,
 // because the process must count as healthy to be chosen for a virtual address.
-func (c *File) Checks() []web.Check {
-	check := web.Check{Name: "address", OK: true, What: "this host has the address that is advertised to machines"}
+func (c *File) Checks() []api.Check {
+	check := api.Check{Name: "address", OK: true, What: "this host has the address that is advertised to machines"}
 	if err := c.HasAddress(); err != nil {
 		check.Warns, check.What = true, err.Error()
 	}
-	return []web.Check{check}
+	return []api.Check{check}
 }
 
 // addressesOf returns the IPv4 addresses of an interface, or an error if there is none.

@@ -119,11 +119,11 @@ func Events(root string) ([]byte, error) {
 		Backups         []Constant
 		Causes, DHCP    []term
 	}
-	record, failure := filepath.Join(root, "provisioner/state/store/record.go"), filepath.Join(root, "provisioner/job/install/failure.go")
+	record, failure := filepath.Join(root, "provisioner/state/store/record.go"), filepath.Join(root, "provisioner/api/install_cause.go")
 	var errEvent, errProgress, errCauses, errDHCP, errBackups error
 	page.Event, errEvent = Fields(record, "Event")
 	page.Progress, errProgress = Fields(record, "Progress")
-	page.Causes, errCauses = terms(failure, "Cause", "hints")
+	page.Causes, errCauses = terms(failure, "Cause", "CauseHints")
 	page.DHCP, errDHCP = terms(filepath.Join(root, "pxe/dhcp/problem.go"), "ProblemKind", "")
 	page.Backups, errBackups = Constants(filepath.Join(root, "provisioner/state/lifecycle/backup.go"), "State")
 	states, errStates := Constants(filepath.Join(root, "provisioner/state/lifecycle/states.go"), "State")

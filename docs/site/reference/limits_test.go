@@ -50,7 +50,7 @@ var limits = []struct {
 	{"internal/secret/command.go", "maxOutput", size},
 	{"bmc/transport.go", "maxBody", size},
 	{"bmc/system.go", "maxMembers", number},
-	{"provisioner/web/client.go", "maxAnswer", size},
+	{"provisioner/api/client/client.go", "maxAnswer", size},
 	{"provisioner/web/limit.go", "loginBurst", number},
 	{"provisioner/web/session.go", "maxSessions", number},
 	{"provisioner/state/store/history.go", "historyLength", number},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 const rolloutsPage = `# Codes of refused and failed rollouts
@@ -36,17 +37,17 @@ A verdict is the rollout's outcome for one node. Every verdict except the first 
 
 // rollouts returns the page about reasons and verdicts, from the sources below root.
 func rollouts(root string) ([]byte, error) {
-	reasons, errReasons := terms(filepath.Join(root, "provisioner/job/rollout/reason.go"), "Code", "")
+	reasons, errReasons := terms(filepath.Join(root, "provisioner/safety/finding/codes.go"), "Code", "")
 	verdicts, errVerdicts := terms(filepath.Join(root, "provisioner/job/rollout/verdict.go"), "Verdict", "")
 	if err := errors.Join(errReasons, errVerdicts); err != nil {
 		return nil, err
 	}
-	scopes := map[rollout.Scope]string{rollout.ScopeRun: "the job", rollout.ScopeNode: "the node", rollout.ScopeNote: "nothing"}
+	scopes := map[finding.Scope]string{finding.ScopeRun: "the job", finding.ScopeNode: "the node", finding.ScopeNote: "nothing"}
 	blocks := map[string]string{}
 	for i, reason := range reasons {
-		finding := rollout.Find(rollout.Code(reason.Value), "", "")
-		reasons[i].Remedy = oneLine(finding.Hint)
-		blocks[reason.Value] = scopes[finding.Blocks]
+		found := finding.Find(finding.Code(reason.Value), "", "")
+		reasons[i].Remedy = oneLine(found.Hint)
+		blocks[reason.Value] = scopes[found.Blocks]
 	}
 	for i, verdict := range verdicts {
 		if failure, advises := errors.AsType[advice.Adviser](rollout.Failure(rollout.Verdict(verdict.Value), "")); advises {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // latency is the time that the controller added to one step of the nodes' lives, in milliseconds.
@@ -24,11 +24,11 @@ var steps = []struct {
 	name  string
 	begin func(fleet.Times) time.Time
 	told  []string // the beginnings of messages about this step and later ones; if there are none, end is used
-	state install.State
+	state lifecycle.State
 	end   func(fleet.Times) time.Time
 }{
-	{name: "machine is on -> PowerCycled", begin: func(t fleet.Times) time.Time { return t.PoweredOn }, state: install.PowerCycled},
-	{name: "firmware has its lease -> Booting", begin: func(t fleet.Times) time.Time { return t.Lease }, state: install.Booting},
+	{name: "machine is on -> PowerCycled", begin: func(t fleet.Times) time.Time { return t.PoweredOn }, state: lifecycle.PowerCycled},
+	{name: "firmware has its lease -> Booting", begin: func(t fleet.Times) time.Time { return t.Lease }, state: lifecycle.Booting},
 	{
 		name: "script at work -> told", begin: func(t fleet.Times) time.Time { return t.Script },
 		told: []string{"its install script", "the kernel was", "kernel and initramfs"},
@@ -37,7 +37,7 @@ var steps = []struct {
 		name: "kernel is whole -> told", begin: func(t fleet.Times) time.Time { return t.Kernel },
 		told: []string{"the kernel was", "kernel and initramfs"},
 	},
-	{name: "Talos API is up -> Maintenance", begin: func(t fleet.Times) time.Time { return t.Up }, state: install.Maintenance},
+	{name: "Talos API is up -> Maintenance", begin: func(t fleet.Times) time.Time { return t.Up }, state: lifecycle.Maintenance},
 	{
 		name: "iPXE has its lease -> script at work", begin: func(t fleet.Times) time.Time { return t.LastLease },
 		end: func(t fleet.Times) time.Time { return t.Script },
@@ -66,7 +66,7 @@ func latencies(o fleet.Oracle, told map[string][]telling) []latency {
 }
 
 // heard returns when the first event with the state or one of the messages was read.
-func heard(all []telling, state install.State, messages []string) (time.Time, bool) {
+func heard(all []telling, state lifecycle.State, messages []string) (time.Time, bool) {
 	for _, t := range all {
 		if state != "" && t.State == string(state) {
 			return t.heard, true

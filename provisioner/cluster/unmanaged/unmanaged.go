@@ -15,13 +15,13 @@ import (
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Survey has both sides of the comparison. A list of members that could not be read is empty.
@@ -41,7 +41,7 @@ type Survey struct {
 
 // Member is a Node, an etcd member, or both.
 type Member struct {
-	web.UnmanagedMember
+	api.UnmanagedMember
 	// Removable is false if `provision remove` would not reach its machine, or would reach one that works as another node.
 	Removable bool
 	// Machine is the ID of its machine in the state, or "". Facts come from there, or else from its Node.
@@ -81,7 +81,7 @@ func Find(ctx context.Context, s Survey) []Member {
 }
 
 // Describe returns members as the API has them.
-func Describe(members []Member) (all []web.UnmanagedMember) {
+func Describe(members []Member) (all []api.UnmanagedMember) {
 	for _, m := range members {
 		all = append(all, m.UnmanagedMember)
 	}

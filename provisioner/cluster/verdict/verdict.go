@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -22,7 +23,7 @@ const (
 	Unhealthy Status = "Unhealthy"
 )
 
-// Code names a kind of finding. The codes are part of the API, and those that can block a rollout are also an rollout.Code.
+// Code names a kind of finding. The codes are part of the API, and those that can block a rollout are also an finding.Code.
 type Code string
 
 // The codes.
@@ -42,14 +43,14 @@ const (
 	Failing       Code = "controller-failing"
 	Retrying      Code = "controller-retrying"
 	Diagnostic    Code = "diagnostic"
-	Cordoned      Code = "cordoned-by-provision"
+	Cordoned      Code = api.IssueCordoned
 	Unbooted      Code = "unbooted-installation"
 
 	ForeignCordon   Code = "cordoned"
 	StorageDegraded Code = "storage-degraded"
 
-	HardwareFault Code = "hardware-fault"
-	BMCKey        Code = "bmc-key"
+	HardwareFault Code = api.IssueHardwareFault
+	BMCKey        Code = api.IssueBMCKey
 	VolumeFailed  Code = "volume-failed"
 	BIOSDiffers   Code = "bios-differs"
 

@@ -20,6 +20,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/notify/metrics"
 	"github.com/talos-provision/provision/provisioner/safety/outlet"
+	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/pxe"
@@ -54,7 +55,7 @@ type Options struct {
 	// Delivery, Kexec, Power and Budgets are for the controller.
 	Delivery install.Delivery
 	Kexec    bool
-	Power    install.Power
+	Power    power.Limits
 	Budgets  install.Budgets
 	Upgrades Upgrades
 
@@ -102,7 +103,7 @@ func (h *Host) Inventory(g source.Generation) install.Inventory {
 	configs := machineconfig.Source{Inventory: g.Folder, Registry: h.opts.Upgrades.Config.Registry}
 	return install.Inventory{
 		Nodes: g.Tree.Nodes, Folder: g.Folder, Configs: useRepositoryPaths(configs, g),
-		Access: NewAccesses(configs).admin, Guards: h.guards(g), Pods: h.pods(g),
+		Access: adminsOf(machineconfig.NewAccesses(configs)), Guards: h.guards(g), Pods: h.pods(g),
 		NewestSnapshot: func(ctx context.Context, name string) (string, error) { return h.newestSnapshot(ctx, name, g) },
 	}
 }

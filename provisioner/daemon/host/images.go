@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/pxe/assets"
 )
@@ -48,7 +49,7 @@ func imagesOfPlan(plan install.Plan) []assets.Ref {
 }
 
 func boots(n install.PlanNode) bool {
-	return n.Action == install.ActionInstall || n.Action == install.ActionResume
+	return n.Action == api.ActionInstall || n.Action == api.ActionResume
 }
 
 func eachOnce(refs []assets.Ref) []assets.Ref {

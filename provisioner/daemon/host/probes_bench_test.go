@@ -16,12 +16,12 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/daemon/host"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/probe"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 const (
@@ -49,7 +49,7 @@ func BenchmarkSweep(b *testing.B) {
 	p := &probe.Prober{
 		Store: state, Tell: state.Tell,
 		Working: func([]store.Node) (map[string]probe.Work, error) { return map[string]probe.Work{}, nil },
-		Publish: func(health map[string]web.NodeHealth, _ []web.ClusterHealth) {
+		Publish: func(health map[string]api.NodeHealth, _ []api.ClusterHealth) {
 			for _, n := range tree.Nodes {
 				if got := health[n.ID()]; got.Status != lifecycle.Healthy {
 					b.Fatalf("%s is not healthy: %+v", n.Name, got)

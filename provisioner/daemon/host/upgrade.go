@@ -5,17 +5,17 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Upgrade makes an upgrade of the nodes of a generation.
-func (h *Host) Upgrade(ctx context.Context, r web.UpgradeRequest, g source.Generation, c *install.Controller, publish func(store.Event)) (daemon.Upgrade, error) {
+func (h *Host) Upgrade(ctx context.Context, r api.UpgradeRequest, g source.Generation, c *install.Controller, publish func(store.Event)) (daemon.Upgrade, error) {
 	u, err := cluster.New(ctx, h.clusterOptions(r, g, c, publish))
 	if err != nil {
 		return nil, err
@@ -24,13 +24,13 @@ func (h *Host) Upgrade(ctx context.Context, r web.UpgradeRequest, g source.Gener
 }
 
 // PlanCommit compares the nodes of a generation with an untrusted commit.
-func (h *Host) PlanCommit(ctx context.Context, name string, inUse source.Generation, p source.Proposal) (web.CommitPlan, error) {
-	return cluster.PlanCommit(ctx, h.clusterOptions(web.UpgradeRequest{Cluster: name}, inUse, nil, nil), p)
+func (h *Host) PlanCommit(ctx context.Context, name string, inUse source.Generation, p source.Proposal) (api.CommitPlan, error) {
+	return cluster.PlanCommit(ctx, h.clusterOptions(api.UpgradeRequest{Cluster: name}, inUse, nil, nil), p)
 }
 
 // Removal makes the removal of a node from its cluster.
-func (h *Host) Removal(ctx context.Context, r web.RemovalRequest, by string, g source.Generation, publish func(store.Event)) (daemon.Removal, error) {
-	removal, err := cluster.NewRemoval(ctx, h.clusterOptions(web.UpgradeRequest{Cluster: r.Cluster}, g, nil, publish), r, by)
+func (h *Host) Removal(ctx context.Context, r api.RemovalRequest, by string, g source.Generation, publish func(store.Event)) (daemon.Removal, error) {
+	removal, err := cluster.NewRemoval(ctx, h.clusterOptions(api.UpgradeRequest{Cluster: r.Cluster}, g, nil, publish), r, by)
 	if err != nil {
 		return nil, err
 	}
@@ -38,13 +38,13 @@ func (h *Host) Removal(ctx context.Context, r web.RemovalRequest, by string, g s
 }
 
 // Wipe makes the wipe of a node's data disks.
-func (h *Host) Wipe(ctx context.Context, r web.WipeRequest, g source.Generation, publish func(store.Event)) (*cluster.Wipe, error) {
-	return cluster.NewWipe(ctx, h.clusterOptions(web.UpgradeRequest{Cluster: r.Cluster}, g, nil, publish), r)
+func (h *Host) Wipe(ctx context.Context, r api.WipeRequest, g source.Generation, publish func(store.Event)) (*cluster.Wipe, error) {
+	return cluster.NewWipe(ctx, h.clusterOptions(api.UpgradeRequest{Cluster: r.Cluster}, g, nil, publish), r)
 }
 
 // Restore makes the restore of a cluster's etcd.
-func (h *Host) Restore(ctx context.Context, r web.RestoreRequest, by string, g source.Generation, publish func(store.Event)) (*cluster.Restore, error) {
-	return cluster.NewRestore(ctx, h.clusterOptions(web.UpgradeRequest{Cluster: r.Cluster}, g, nil, publish), r, by)
+func (h *Host) Restore(ctx context.Context, r api.RestoreRequest, by string, g source.Generation, publish func(store.Event)) (*cluster.Restore, error) {
+	return cluster.NewRestore(ctx, h.clusterOptions(api.UpgradeRequest{Cluster: r.Cluster}, g, nil, publish), r, by)
 }
 
 // Fingerprint returns a text that changes with the machine config of a node.
@@ -61,24 +61,24 @@ func (h *Host) AskedValues(g source.Generation, n inventory.Node, values []strin
 // guards returns what protects the working nodes of a generation from a reinstallation.
 func (h *Host) guards(g source.Generation) reinstall.Source {
 	return cluster.ReinstallGuards(func(name string) cluster.Options {
-		return h.clusterOptions(web.UpgradeRequest{Cluster: name}, g, nil, nil)
+		return h.clusterOptions(api.UpgradeRequest{Cluster: name}, g, nil, nil)
 	})
 }
 
 // pods returns the value for install.Inventory.Pods.
 func (h *Host) pods(g source.Generation) func(context.Context, string) (install.Pods, error) {
 	return func(ctx context.Context, name string) (install.Pods, error) {
-		return cluster.ConnectPods(ctx, h.clusterOptions(web.UpgradeRequest{Cluster: name}, g, nil, nil))
+		return cluster.ConnectPods(ctx, h.clusterOptions(api.UpgradeRequest{Cluster: name}, g, nil, nil))
 	}
 }
 
 // clusterOptions are for everything that changes a running cluster.
-func (h *Host) clusterOptions(r web.UpgradeRequest, g source.Generation, c *install.Controller, publish func(store.Event)) cluster.Options {
+func (h *Host) clusterOptions(r api.UpgradeRequest, g source.Generation, c *install.Controller, publish func(store.Event)) cluster.Options {
 	u := h.opts.Upgrades
 	return cluster.Options{
 		Config: u.Config, Backup: u.Backup, Factory: u.Factory, FactoryClient: u.FactoryClient, Releases: u.Releases, Kubeconfig: u.Kubeconfig, Holder: u.Holder,
 		SettingsFile: u.SettingsFile, Request: r, MinRebootInterval: h.opts.Budgets.MinRebootInterval, Inventory: g.Folder, Tree: g.Tree, State: h.opts.Store,
-		Access: NewAccesses(machineconfig.Source{Inventory: g.Folder}).Of, Dial: h.Client, Leases: h.leases(), Controller: c,
+		Access: machineconfig.NewAccesses(machineconfig.Source{Inventory: g.Folder}).Of, Dial: h.Client, Leases: h.leases(), Controller: c,
 		Pull:    func(ctx context.Context, nodes []inventory.Node) error { return h.pull(ctx, Images(nodes)) },
 		Publish: publish, Log: h.opts.Log.With("cluster", r.Cluster),
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -45,7 +46,7 @@ func (env *environment) access(n inventory.Node) (Admin, error) {
 		if env.fleet.IsNode(n, observed) {
 			return nil
 		}
-		return failed(CauseWrongMachine, "the machine that responds is not %s: %s", n.Name, env.fleet.Match(observed).Reason)
+		return failed(api.CauseWrongMachine, "the machine that responds is not %s: %s", n.Name, env.fleet.Match(observed).Reason)
 	})
 }
 

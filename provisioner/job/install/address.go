@@ -3,6 +3,7 @@ package install
 import (
 	"slices"
 
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -17,7 +18,7 @@ func (n *node) noteSource(r *store.Node) {
 // host returns where the Talos API of the node is asked. This is its static address, or else the
 // address of its latest request. A node in maintenance may not have its static address yet.
 func (n *node) host() string {
-	if former := n.formerHost(); former != "" && n.State() == Maintenance {
+	if former := n.formerHost(); former != "" && n.State() == lifecycle.Maintenance {
 		return former
 	}
 	if n.IP != "" {

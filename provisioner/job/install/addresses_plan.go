@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -32,7 +33,7 @@ func (pl *planner) holdAddressTakers(ctx context.Context, plan *Plan) {
 			address := use.Address.String()
 			taken := use.Kind == inventory.AddressConfig && owners[address] != "" && address != p.host
 			if taken && pl.env.opts.Prober.Probe(ctx, address).State == talos.Configured {
-				f := held(CauseMachineConfig, "its machine config has the address %s, at which %s is running", address, owners[address])
+				f := held(api.CauseMachineConfig, "its machine config has the address %s, at which %s is running", address, owners[address])
 				plan.Nodes[i] = p.refuseConfig(f, "correct the address in its machine config or its patches, or the ip in the node files")
 			}
 		}
@@ -42,7 +43,7 @@ func (pl *planner) holdAddressTakers(ctx context.Context, plan *Plan) {
 // judgeAddresses warns of each node that a run would give an address that is in use. It holds none, because a machine
 // that replaces a dead one may keep its address.
 func (pl *planner) judgeAddresses(ctx context.Context, plan *Plan, known *machines.Known) {
-	getsAddress := func(p PlanNode) bool { return p.Action == ActionInstall || p.Action == ActionConfigure }
+	getsAddress := func(p PlanNode) bool { return p.Action == api.ActionInstall || p.Action == api.ActionConfigure }
 	if !slices.ContainsFunc(plan.Nodes, getsAddress) {
 		return
 	}
@@ -56,7 +57,7 @@ func (pl *planner) judgeAddresses(ctx context.Context, plan *Plan, known *machin
 		if !getsAddress(p) {
 			continue
 		}
-		if p.Until.needsAccess() && pl.env.mayChangeAddress(p.node, p.config) {
+		if p.Until.NeedsAccess() && pl.env.mayChangeAddress(p.node, p.config) {
 			plan.Nodes[i].Warnings = append(plan.Nodes[i].Warnings, "it has no ip, and "+adviseReservation(p.node, ""))
 		}
 		for _, f := range used.Conflicts(p.node) {

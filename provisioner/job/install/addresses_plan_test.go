@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -36,7 +37,7 @@ func TestI14APlanWarnsOfTheAddressOfAnInstalledMachineWithoutAFile(t *testing.T)
 					t.Fatal(err)
 				}
 				namesIt := func(text string) bool { return strings.Contains(text, nodes[0].IP+" of a/node-1") }
-				if p := plan.Nodes[0]; slices.ContainsFunc(p.Warnings, namesIt) != tt.warns || namesIt(p.Reason) != tt.warns || tt.warns && p.Action != ActionInstall {
+				if p := plan.Nodes[0]; slices.ContainsFunc(p.Warnings, namesIt) != tt.warns || namesIt(p.Reason) != tt.warns || tt.warns && p.Action != api.ActionInstall {
 					t.Errorf("%s: %s; warnings: %q", p.Action, p.Reason, p.Warnings)
 				}
 			})

@@ -8,6 +8,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/machines"
@@ -92,7 +93,7 @@ func (p PlanNode) approved(before approval.Machine, found bool) approval.Machine
 		m.Changes, m.Losses = append(m.Changes, approval.WipeData), append(m.Losses, consentTo(p.DataWipe).Losses()...)
 	}
 	switch {
-	case p.Action == ActionResume && found:
+	case p.Action == api.ActionResume && found:
 		m.Losses = append(m.Losses, before.Losses...)
 	case !p.disksRead && (!p.Manual || p.Reinstall):
 		// Not without a BMC: such a machine may boot from the network by accident, long after the plan.
@@ -149,9 +150,9 @@ func (pm *permits) authorize(action preflight.Action, losses []preflight.Loss, v
 	case guardHints[refusal.Code] != "":
 		return v.failure(refusal)
 	}
-	f := held(CauseHeld, "%w", refusal)
+	f := held(api.CauseHeld, "%w", refusal)
 	if _, listed := n.run.approval().Find(n.Name, n.machine.ID); listed && refusal.Code == approval.CodeUnapproved && len(losses) > 0 {
-		f.Cause = CauseVolumes
+		f.Cause = api.CauseVolumes
 	}
 	command := advice.Install.Of(n.Cluster, n.Name).String()
 	if n.reinstall {

@@ -5,7 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -18,19 +20,19 @@ func TestARunDestroysOnlyWhatWasApproved(t *testing.T) {
 	for name, tt := range map[string]struct {
 		plans     []PlanNode
 		continued bool
-		want      Cause
+		want      api.Cause
 	}{
 		"the disk under another path":  {[]PlanNode{named}, false, ""},
-		"another disk at its path":     {[]PlanNode{other}, false, CauseVolumes},
+		"another disk at its path":     {[]PlanNode{other}, false, api.CauseVolumes},
 		"disks that were not read":     {[]PlanNode{{}}, false, ""},
-		"not read, and without a BMC":  {[]PlanNode{{Manual: true}}, false, CauseVolumes},
+		"not read, and without a BMC":  {[]PlanNode{{Manual: true}}, false, api.CauseVolumes},
 		"a person confirms a new plan": {[]PlanNode{other, named}, false, ""},
-		"a daemon makes a new plan":    {[]PlanNode{other, named}, true, CauseVolumes},
+		"a daemon makes a new plan":    {[]PlanNode{other, named}, true, api.CauseVolumes},
 		"continued without approval":   {[]PlanNode{named}, true, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, n, _ := inLife(t, &site{}, Maintenance, stepNone)
+			c, n, _ := inLife(t, &site{}, lifecycle.Maintenance, stepNone)
 			for _, p := range tt.plans {
 				p.Node = n.Name
 				plan := Plan{Cluster: "a", Nodes: []PlanNode{p}, id: "run", request: Request{Continued: tt.continued}}
@@ -47,7 +49,7 @@ func TestARunDestroysOnlyWhatWasApproved(t *testing.T) {
 			if err := n.powerCycle.permits.authorize(preflight.Configure, disk("/dev/sda", "A"), verdict{}); causeOf(err) != tt.want {
 				t.Errorf("%v, want cause %q", err, tt.want)
 			}
-			if err := n.powerCycle.permits.authorize(preflight.Wipe, nil, verdict{}); causeOf(err) != CauseHeld {
+			if err := n.powerCycle.permits.authorize(preflight.Wipe, nil, verdict{}); causeOf(err) != api.CauseHeld {
 				t.Errorf("a wipe without --reinstall: %v", err)
 			}
 		})
@@ -56,9 +58,9 @@ func TestARunDestroysOnlyWhatWasApproved(t *testing.T) {
 
 func TestTheNewestInventoryWithdrawsWorkThatHasNotBegun(t *testing.T) {
 	t.Parallel()
-	c, n, _ := inLife(t, &site{}, Pending, stepNone)
+	c, n, _ := inLife(t, &site{}, lifecycle.Pending, stepNone)
 	c.env.inventory.Nodes[0].Install = false
-	if err := n.powerCycle.permits.authorize(preflight.Install, nil, verdict{}); causeOf(err) != CauseHeld {
+	if err := n.powerCycle.permits.authorize(preflight.Install, nil, verdict{}); causeOf(err) != api.CauseHeld {
 		t.Errorf("before it has begun: %v", err)
 	}
 	n.begun = true
@@ -78,7 +80,7 @@ func TestOnlyUserAndRawVolumesCountAsDeclared(t *testing.T) {
 func TestARefusedReinstallationNamesItsDataWipeOnce(t *testing.T) {
 	t.Parallel()
 
-	c, n, _ := inLife(t, &site{}, Pending, stepNone)
+	c, n, _ := inLife(t, &site{}, lifecycle.Pending, stepNone)
 	c.env.inventory.Nodes[0].Install = false
 	n.reinstall = true
 	n.record.DataWipe = &store.DataWipe{Method: "fast"}
@@ -88,7 +90,7 @@ func TestARefusedReinstallationNamesItsDataWipeOnce(t *testing.T) {
 		t.Fatal("the inventory has not withdrawn the work")
 	}
 
-	for _, f := range []*Failure{classify(refused), failed(CauseBMC, "no answer")} {
+	for _, f := range []*Failure{classify(refused), failed(api.CauseBMC, "no answer")} {
 		if hint := n.withDataHint(f).Hint; strings.Count(hint, n.commandWithData()) != 1 {
 			t.Errorf("%v: %s", f, hint)
 		}

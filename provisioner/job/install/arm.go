@@ -42,12 +42,12 @@ func (pc *powerCycle) arm(ctx context.Context) (transition, error) {
 	override, err := pc.bmc.armBoot(ctx, pc.permits.permit)
 	if errors.Is(err, bmc.ErrMustBeOff) && !pc.node.BMC.NeverOff {
 		pc.bmc.wasOn = true
-		return transition{State: Armed, Message: "in POST, where its BMC does not accept a one-time boot; it will be set while the machine is off"}, nil
+		return transition{State: lifecycle.Armed, Message: "in POST, where its BMC does not accept a one-time boot; it will be set while the machine is off"}, nil
 	}
 	if err != nil {
 		return transition{}, explainMustBeOff(err)
 	}
-	return transition{State: Armed, Message: fmt.Sprintf("one-time boot set and read back: %s %s %s", override.Target, override.Enabled, override.Mode)}, nil
+	return transition{State: lifecycle.Armed, Message: fmt.Sprintf("one-time boot set and read back: %s %s %s", override.Target, override.Enabled, override.Mode)}, nil
 }
 
 // takeStep is the work of Armed. It powers the machine off, arms it again and powers it on,
@@ -95,13 +95,13 @@ func (pc *powerCycle) recheck(ctx context.Context) transition {
 	pc.resumeStep = stepNone
 	switch {
 	case stored == stepOff && pc.bmc.wasOn:
-		return transition{State: Armed, Step: stepPoweringOff, Message: "was powered on again after the power-off; " + pc.cycleWords()}
+		return transition{State: lifecycle.Armed, Step: stepPoweringOff, Message: "was powered on again after the power-off; " + pc.cycleWords()}
 	case stored == stepPoweringOn && !pc.bmc.wasOn:
 		n.amend(func(r *store.Node) { r.Attempts-- })
-		return transition{State: Armed, Step: stepOff, Message: "still off after the power-on request"}
+		return transition{State: lifecycle.Armed, Step: stepOff, Message: "still off after the power-on request"}
 	case stored == stepPoweringOn && n.BMC.NeverOff && pc.missedRestart(ctx):
 		n.amend(func(r *store.Node) { r.Attempts-- })
-		return transition{State: Armed, Step: stepPoweringOff, Message: "still running after the restart request"}
+		return transition{State: lifecycle.Armed, Step: stepPoweringOff, Message: "still running after the restart request"}
 	}
 	return transition{}
 }
@@ -112,9 +112,9 @@ func (pc *powerCycle) beginCycle(ctx context.Context) (transition, error) {
 		return transition{}, err
 	}
 	if pc.node.mustLeaveEtcd() {
-		return transition{State: Armed, Step: stepLeavingEtcd, Message: "leaving etcd"}, nil
+		return transition{State: lifecycle.Armed, Step: stepLeavingEtcd, Message: "leaving etcd"}, nil
 	}
-	return transition{State: Armed, Step: stepPoweringOff, Message: pc.cycleWords()}, nil
+	return transition{State: lifecycle.Armed, Step: stepPoweringOff, Message: pc.cycleWords()}, nil
 }
 
 // powerOff is a step of the power cycle.
@@ -133,7 +133,7 @@ func (pc *powerCycle) powerOff(ctx context.Context) (transition, error) {
 	}
 	pc.guards.noteOff()
 	pc.node.notePower(bmc.Off)
-	return transition{State: Armed, Step: stepOff, Message: "powered off"}, nil
+	return transition{State: lifecycle.Armed, Step: stepOff, Message: "powered off"}, nil
 }
 
 // powerBackOn powers a machine on again after an error in its power cycle, if it was on before. It
@@ -177,7 +177,7 @@ func (pc *powerCycle) rearm(ctx context.Context) (transition, error) {
 		return transition{}, pc.powerBackOn(ctx, err)
 	}
 	n.beginAttempt()
-	return transition{State: Armed, Step: stepPoweringOn, Message: "powering on"}, nil
+	return transition{State: lifecycle.Armed, Step: stepPoweringOn, Message: "powering on"}, nil
 }
 
 // beginAttempt counts a boot before it begins (I7), and forgets the last one.
@@ -232,5 +232,5 @@ func (pc *powerCycle) powerOn(ctx context.Context) (transition, error) {
 	pc.bmc.close(ctx)
 	pc.turns.freeCycleSlot()
 	attempt := n.snapshot().Attempts
-	return transition{State: PowerCycled, Message: fmt.Sprintf("%s, attempt %d of %d", did, attempt, n.env.budgets().Attempts)}, nil
+	return transition{State: lifecycle.PowerCycled, Message: fmt.Sprintf("%s, attempt %d of %d", did, attempt, n.env.budgets().Attempts)}, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -87,7 +88,7 @@ func (bs *bmcSession) warnOfSession(err error) {
 func (bs *bmcSession) leaveNetworkBoot(ctx context.Context) error {
 	n := bs.node
 
-	if n.State() == Maintenance && n.trace.observed().overrideGone {
+	if n.State() == lifecycle.Maintenance && n.trace.observed().overrideGone {
 		return nil
 	}
 	override, err := bs.readOverride(ctx)
@@ -105,7 +106,7 @@ func (bs *bmcSession) leaveNetworkBoot(ctx context.Context) error {
 		return err
 	}
 	if override.Armed() {
-		return failed(CauseOverrideKept, "the BMC at %s keeps the boot override %s %s, although the node has booted and the override was cleared", n.BMC.Address, override.Target, override.Enabled)
+		return failed(api.CauseOverrideKept, "the BMC at %s keeps the boot override %s %s, although the node has booted and the override was cleared", n.BMC.Address, override.Target, override.Enabled)
 	}
 	n.env.opts.Log.Info("the BMC had kept the one-time boot override, which was cleared", "node", n.ID(), "bmc", n.BMC.Address)
 	return nil

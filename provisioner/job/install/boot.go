@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // bootStage is how far a node has booted since it was powered on. Its own requests show that (I4).
@@ -31,19 +33,19 @@ const (
 var stages = map[bootStage]struct {
 	rank    int
 	message string
-	stuck   Cause
+	stuck   api.Cause
 }{
-	stageNone:      {0, "", CauseNoDHCP},
-	stageDHCP:      {1, "its firmware got an address", CauseNoScript},
-	stageBinary:    {2, "iPXE was loaded", CauseNoScript},
-	stageScript:    {3, "its install script was served", CauseImageNotFinished},
-	stageUKI:       {3, "its firmware requested the signed image", CauseImageNotFinished},
-	stageKernel:    {4, "the kernel was downloaded", CauseImageNotFinished},
-	stageInitramfs: {5, "kernel and initramfs were downloaded", CauseKernelNeverCameUp},
-	stageImage:     {5, "its image was downloaded", CauseMedium},
-	stageWiping:    {0, "it was told to wipe its system disk and reboot", CauseKernelNeverCameUp},
-	stageLeaving:   {6, "its kernel was loaded", CauseKernelNeverCameUp},
-	stageOwnDisk:   {6, "its kernel was loaded", CauseKernelNeverCameUp},
+	stageNone:      {0, "", api.CauseNoDHCP},
+	stageDHCP:      {1, "its firmware got an address", api.CauseNoScript},
+	stageBinary:    {2, "iPXE was loaded", api.CauseNoScript},
+	stageScript:    {3, "its install script was served", api.CauseImageNotFinished},
+	stageUKI:       {3, "its firmware requested the signed image", api.CauseImageNotFinished},
+	stageKernel:    {4, "the kernel was downloaded", api.CauseImageNotFinished},
+	stageInitramfs: {5, "kernel and initramfs were downloaded", api.CauseKernelNeverCameUp},
+	stageImage:     {5, "its image was downloaded", api.CauseMedium},
+	stageWiping:    {0, "it was told to wipe its system disk and reboot", api.CauseKernelNeverCameUp},
+	stageLeaving:   {6, "its kernel was loaded", api.CauseKernelNeverCameUp},
+	stageOwnDisk:   {6, "its kernel was loaded", api.CauseKernelNeverCameUp},
 }
 
 // networkBoot is the phase from the power-on until Talos is confirmed in maintenance mode.
@@ -120,7 +122,7 @@ func (nb *networkBoot) followBoot() transition {
 
 	seen, record := n.trace.observed(), n.snapshot()
 	recorded := stageNone
-	if State(record.State) == Booting {
+	if lifecycle.State(record.State) == lifecycle.Booting {
 		recorded = bootStage(record.Step)
 	}
 	if stages[seen.stage].rank <= stages[recorded].rank {
@@ -132,5 +134,5 @@ func (nb *networkBoot) followBoot() transition {
 	if recorded == stageWiping {
 		message = "rebooted after its wipe, booting again to install: " + message
 	}
-	return transition{State: Booting, Step: step(seen.stage), Message: message}
+	return transition{State: lifecycle.Booting, Step: step(seen.stage), Message: message}
 }

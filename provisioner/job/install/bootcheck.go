@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/bmc/bmcreport"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 )
@@ -73,7 +74,7 @@ func (checks bootChecks) apply(ctx context.Context, p PlanNode) PlanNode {
 	if b == nil {
 		return p
 	}
-	if p.Action != ActionInstall {
+	if p.Action != api.ActionInstall {
 		if b.faults != "" {
 			p.Warnings = append(p.Warnings, b.faults+"; "+bmcreport.Remedy)
 		}
@@ -94,7 +95,7 @@ func (checks bootChecks) apply(ctx context.Context, p PlanNode) PlanNode {
 	if reasons == nil {
 		return p
 	}
-	f := failed(CauseCannotBoot, "%s", strings.Join(reasons, "; "))
+	f := failed(api.CauseCannotBoot, "%s", strings.Join(reasons, "; "))
 	f.Hint = strings.Join(slices.Compact(remedies), "; ")
 	p.Destroys, p.MayBeInUse, p.unknown = nil, false, false
 	return p.refuse(f)

@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -25,7 +26,7 @@ func dellWithPXE(state string) redfishtest.Profile {
 
 func (s *sim) planOne(r Request) PlanNode {
 	s.t.Helper()
-	r.Cluster, r.Selected, r.Until = "a", s.options.Inventory.Nodes, UntilMaintenance
+	r.Cluster, r.Selected, r.Until = "a", s.options.Inventory.Nodes, api.UntilMaintenance
 	plan, err := s.c.Plan(s.t.Context(), r)
 	if err != nil {
 		s.t.Fatal(err)
@@ -36,7 +37,7 @@ func (s *sim) planOne(r Request) PlanNode {
 func TestI12ThePlanNamesWhatKeepsAServerFromBooting(t *testing.T) {
 	t.Parallel()
 	withServer(t, "PXE is disabled", dellWithPXE("Disabled"), func(t *testing.T, s *sim, m *simServer) {
-		if p := s.planOne(Request{}); p.Action != ActionFail || p.Cause != CauseCannotBoot || !strings.Contains(p.Reason, "PxeDev1EnDis") || m.bmc.Logins() != 1 {
+		if p := s.planOne(Request{}); p.Action != api.ActionFail || p.Cause != api.CauseCannotBoot || !strings.Contains(p.Reason, "PxeDev1EnDis") || m.bmc.Logins() != 1 {
 			t.Errorf("%+v with %d logins", p, m.bmc.Logins())
 		}
 		s.toMaintenance()
@@ -45,17 +46,17 @@ func TestI12ThePlanNamesWhatKeepsAServerFromBooting(t *testing.T) {
 	withServer(t, "a server that runs is only asked for a reinstallation", dellWithPXE("Disabled"), func(t *testing.T, s *sim, m *simServer) {
 		m.configured, m.up = true, time.Now()
 		p := s.planOne(Request{})
-		if p.Cause == CauseCannotBoot || slices.ContainsFunc(m.bmc.Requests(), func(r redfishtest.Request) bool { return strings.HasSuffix(r.Path, "/Bios") }) {
+		if p.Cause == api.CauseCannotBoot || slices.ContainsFunc(m.bmc.Requests(), func(r redfishtest.Request) bool { return strings.HasSuffix(r.Path, "/Bios") }) {
 			t.Errorf("its BIOS was read: %+v", p)
 		}
-		if p := s.planOne(Request{AcceptDataLoss: true, Reinstall: map[string]bool{"a/node-1": true}}); p.Cause != CauseCannotBoot || p.Destroys != nil {
+		if p := s.planOne(Request{AcceptDataLoss: true, Reinstall: map[string]bool{"a/node-1": true}}); p.Cause != api.CauseCannotBoot || p.Destroys != nil {
 			t.Errorf("%+v", p)
 		}
 	})
 	withServer(t, "a server that turns out to need a boot is asked afterwards", dellWithPXE("Disabled"), func(t *testing.T, s *sim, _ *simServer) {
 		n := s.options.Inventory.Nodes[0]
 		checks := bootChecks{n.ID(): {bmcs: s.c.env.bmcs(), skipped: true}}
-		if p := checks.apply(t.Context(), PlanNode{node: n, Action: ActionInstall}); p.Cause != CauseCannotBoot {
+		if p := checks.apply(t.Context(), PlanNode{node: n, Action: api.ActionInstall}); p.Cause != api.CauseCannotBoot {
 			t.Errorf("%+v", p)
 		}
 	})
@@ -63,7 +64,7 @@ func TestI12ThePlanNamesWhatKeepsAServerFromBooting(t *testing.T) {
 		d["Status"] = redfishtest.Document{"Health": "Critical"}
 	})
 	withServer(t, "health is a warning", ill, func(t *testing.T, s *sim, _ *simServer) {
-		if p := s.planOne(Request{}); p.Action != ActionInstall || len(p.Warnings) != 1 {
+		if p := s.planOne(Request{}); p.Action != api.ActionInstall || len(p.Warnings) != 1 {
 			t.Errorf("%+v", p)
 		}
 	})
@@ -138,9 +139,9 @@ func timePlan(b *testing.B, checks, expands bool, requests *atomic.Int64) time.D
 		b.Fatal(err)
 	}
 	start := time.Now()
-	plan, err := c.Plan(b.Context(), Request{Cluster: "a", Selected: nodes, Until: UntilMaintenance})
-	if err != nil || plan.Count(ActionInstall) != len(nodes) {
-		b.Fatalf("%d nodes would be installed: %v", plan.Count(ActionInstall), err)
+	plan, err := c.Plan(b.Context(), Request{Cluster: "a", Selected: nodes, Until: api.UntilMaintenance})
+	if err != nil || plan.Show().Count(api.ActionInstall) != len(nodes) {
+		b.Fatalf("%d nodes would be installed: %v", plan.Show().Count(api.ActionInstall), err)
 	}
 	return time.Since(start)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/machines/boots"
@@ -37,7 +38,7 @@ func (c *Controller) BootOver(ctx context.Context, inventoried inventory.Node) e
 		return err
 	}
 	n, err := c.env.newNode(&run{Run: store.Run{ID: lifecycle.NewRunID(time.Now())}, observer: c.env.observer(known)}, PlanNode{
-		Cluster: inventoried.Cluster, Node: inventoried.Name, KernelArgs: args, Until: UntilMaintenance, Facts: facts, node: inventoried,
+		Cluster: inventoried.Cluster, Node: inventoried.Name, KernelArgs: args, Until: api.UntilMaintenance, Facts: facts, node: inventoried,
 	}, known)
 	if err != nil {
 		return err
@@ -47,7 +48,7 @@ func (c *Controller) BootOver(ctx context.Context, inventoried inventory.Node) e
 		return err
 	}
 	defer c.unregister(n)
-	if err := n.saveTransition(transition{State: Pending, Message: "booting Talos " + inventoried.TalosVersion + " from the network over its installation"}); err != nil {
+	if err := n.saveTransition(transition{State: lifecycle.Pending, Message: "booting Talos " + inventoried.TalosVersion + " from the network over its installation"}); err != nil {
 		return err
 	}
 	if err := newPipeline(n, PlanNode{}, c.gate, c.proofs).drive(ctx); err != nil {
@@ -56,7 +57,7 @@ func (c *Controller) BootOver(ctx context.Context, inventoried inventory.Node) e
 	switch record := n.snapshot(); {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case State(record.State).GivenUp():
+	case lifecycle.State(record.State).GivenUp():
 		return fmt.Errorf("%s: %s; %s", record.Message, record.Error, record.Hint)
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
@@ -58,7 +59,7 @@ func (eb *etcdBootstrap) bootstrap(ctx context.Context) error {
 		return err
 	}
 	if step(n.snapshot().Step) != stepBootstrapping {
-		if err := n.saveTransition(transition{State: Installed, Step: stepBootstrapping, Message: "bootstrapping etcd: every control plane of the cluster is waiting for it"}); err != nil {
+		if err := n.saveTransition(transition{State: lifecycle.Installed, Step: stepBootstrapping, Message: "bootstrapping etcd: every control plane of the cluster is waiting for it"}); err != nil {
 			return err
 		}
 	}
@@ -95,7 +96,7 @@ func (eb *etcdBootstrap) authorize() error {
 	if err != nil || n.run.approval().Etcd.Allows(cluster.EtcdSince) {
 		return stateFailure(cluster, err)
 	}
-	f := held(CauseBootstrap, "no control plane of %s has an etcd, and the approved plan does not bootstrap an empty one", n.Cluster)
+	f := held(api.CauseBootstrap, "no control plane of %s has an etcd, and the approved plan does not bootstrap an empty one", n.Cluster)
 	f.Hint = restoreHint(n.Cluster, false)
 	return f
 }
@@ -158,7 +159,7 @@ func (an *activeNodes) bootstrapper(cluster string) *node {
 	var first *node
 	for _, n := range an.nodes {
 		record := n.snapshot()
-		if n.Cluster != cluster || !n.config.ControlPlane() || State(record.State).GivenUp() {
+		if n.Cluster != cluster || !n.config.ControlPlane() || lifecycle.State(record.State).GivenUp() {
 			continue
 		}
 		if step(record.Step) == stepBootstrapping {
@@ -228,15 +229,15 @@ func (env *environment) askEtcd(ctx context.Context, observer *observation.Obser
 	stale := observer.Known.Find(inventoried, identity.Facts{}).Stale != nil
 	if n := env.active.lookup(inventoried.ID()); n != nil {
 		record := n.snapshot()
-		state := State(record.State)
+		state := lifecycle.State(record.State)
 		switch {
-		case state == Configured, state == Maintenance, waitsForPower(state), state.InFlight():
+		case state == lifecycle.Configured, state == lifecycle.Maintenance, waitsForPower(state), state.InFlight():
 			return false, fmt.Sprintf("control plane %s is still %s", name, state)
 		case state.GivenUp() && step(record.Step) == stepBootstrapping:
 			// It may have bootstrapped, and only the node itself can tell.
 		case state.GivenUp() && record.SeenInMaintenance:
 			return false, "" // it was in maintenance in this run, so it is no etcd member
-		case state == Failed && Cause(record.Cause) == CauseNotReady:
+		case state == lifecycle.Failed && api.Cause(record.Cause) == api.CauseNotReady:
 			// It has only run out of time before this one, and can tell why.
 		case state.GivenUp() && !stale:
 			return false, fmt.Sprintf("control plane %s is %s, and may hold the data of an earlier cluster: repair it and retry, or remove it from the inventory", name, state)

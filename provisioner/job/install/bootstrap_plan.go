@@ -7,19 +7,14 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
-
-// PlanEtcd is the bootstrap of an empty etcd. The run still has to prove that no control plane has one.
-type PlanEtcd struct {
-	Reason string `json:"reason"`
-	// DataLoss means that the cluster has had an etcd, whose data the new one will not have.
-	DataLoss bool `json:"dataLoss,omitempty"`
-}
 
 // judgeEtcd adds the bootstrap of etcd to a plan whose nodes are judged, or holds the nodes that would need it (I22).
 func (pl *planner) judgeEtcd(ctx context.Context, plan *Plan, observer *observation.Observer) error {
@@ -28,7 +23,7 @@ func (pl *planner) judgeEtcd(ctx context.Context, plan *Plan, observer *observat
 		return nil
 	}
 	if err := restore.Refuse(pl.env.registry(), plan.Cluster); errors.Is(err, restore.ErrUnfinished) {
-		plan.holdForEtcd(held(CauseBootstrap, "its cluster has no etcd, and %w", restore.ErrUnfinished), "continue it with "+advice.Restore.Of(plan.Cluster).Inline())
+		plan.holdForEtcd(held(api.CauseBootstrap, "its cluster has no etcd, and %w", restore.ErrUnfinished), "continue it with "+advice.Restore.Of(plan.Cluster).Inline())
 		return nil
 	} else if err != nil {
 		return err
@@ -39,15 +34,15 @@ func (pl *planner) judgeEtcd(ctx context.Context, plan *Plan, observer *observat
 	}
 	switch evidence, unread := pl.findEarlierEtcd(ctx, *plan); {
 	case evidence == "" && unread == nil:
-		plan.Etcd = &PlanEtcd{Reason: "no earlier etcd of " + plan.Cluster + " is known"}
+		plan.Etcd = &api.PlanEtcd{Reason: "no earlier etcd of " + plan.Cluster + " is known"}
 	case evidence == "" && !plan.request.Automatic: // the storage may be one that the new cluster will run
-		plan.Etcd = &PlanEtcd{Reason: fmt.Sprintf("the state knows no earlier etcd of %s, but its backups cannot be read: %v", plan.Cluster, unread)}
+		plan.Etcd = &api.PlanEtcd{Reason: fmt.Sprintf("the state knows no earlier etcd of %s, but its backups cannot be read: %v", plan.Cluster, unread)}
 	case evidence == "":
-		plan.holdForEtcd(held(CauseBootstrap, "it is unknown whether %s has had an etcd: %w", plan.Cluster, unread), "fix the backup storage, and run "+advice.Install.Of(plan.Cluster).Inline())
+		plan.holdForEtcd(held(api.CauseBootstrap, "it is unknown whether %s has had an etcd: %w", plan.Cluster, unread), "fix the backup storage, and run "+advice.Install.Of(plan.Cluster).Inline())
 	case accepted:
-		plan.Etcd = &PlanEtcd{Reason: evidence + ", and --accept-data-loss gives up its data", DataLoss: true}
+		plan.Etcd = &api.PlanEtcd{Reason: evidence + ", and --accept-data-loss gives up its data", DataLoss: true}
 	case certain:
-		plan.holdForEtcd(held(CauseBootstrap, "an empty etcd would be bootstrapped, but %s", evidence), restoreHint(plan.Cluster, slices.ContainsFunc(plan.Nodes, PlanNode.installsControlPlane)))
+		plan.holdForEtcd(held(api.CauseBootstrap, "an empty etcd would be bootstrapped, but %s", evidence), restoreHint(plan.Cluster, slices.ContainsFunc(plan.Nodes, PlanNode.installsControlPlane)))
 	default: // a silent control plane may still have the cluster, which the nodes would join
 		plan.steps.afterEtcd = false
 	}
@@ -57,14 +52,14 @@ func (pl *planner) judgeEtcd(ctx context.Context, plan *Plan, observer *observat
 // foreseeBootstrap reports whether the run brings up a control plane, and none that stays is a member of etcd. certain means
 // that all of them have said so.
 func (pl *planner) foreseeBootstrap(ctx context.Context, observer *observation.Observer, plan Plan) (possible, certain bool) {
-	begins := func(p PlanNode) bool { return p.seeksReady() && p.Action != ActionDone && p.config.ControlPlane() }
+	begins := func(p PlanNode) bool { return p.seeksReady() && p.Action != api.ActionDone && p.config.ControlPlane() }
 	if !slices.ContainsFunc(plan.Nodes, begins) {
 		return false, false
 	}
 	empty := map[string]bool{}
 	for _, p := range plan.Nodes {
 		// A correction takes a node back to Configured, with the etcd that it has.
-		mayBeMember := p.Action == ActionResume && State(p.record.State) == Configured && p.config.ControlPlane()
+		mayBeMember := p.Action == api.ActionResume && lifecycle.State(p.record.State) == lifecycle.Configured && p.config.ControlPlane()
 		if mayBeMember {
 			if member, _ := pl.env.askEtcd(ctx, observer, p.node); member {
 				return false, false
@@ -92,7 +87,7 @@ func (pl *planner) foreseeBootstrap(ctx context.Context, observer *observation.O
 
 // startsEmpty reports whether the node gets a new installation before it joins its cluster.
 func (p PlanNode) startsEmpty() bool {
-	return p.Action == ActionInstall || p.Action == ActionConfigure || p.Action == ActionResume && State(p.record.State).Rank() < Installed.Rank()
+	return p.Action == api.ActionInstall || p.Action == api.ActionConfigure || p.Action == api.ActionResume && lifecycle.State(p.record.State).Rank() < lifecycle.Installed.Rank()
 }
 
 func (p PlanNode) installsControlPlane() bool { return p.startsEmpty() && p.config.ControlPlane() }
@@ -155,7 +150,7 @@ func (p Plan) approvedEtcd() *approval.EtcdBootstrap {
 func (p *Plan) holdForEtcd(f *Failure, hint string) {
 	f.Hint, p.steps.afterEtcd = hint, false
 	for i, n := range p.Nodes {
-		if n.seeksReady() && n.Action != ActionDone {
+		if n.seeksReady() && n.Action != api.ActionDone {
 			n.Destroys, n.Warnings, n.MayBeInUse = nil, nil, false
 			p.Nodes[i] = n.refuse(f)
 		}

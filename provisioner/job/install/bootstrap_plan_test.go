@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -60,7 +62,7 @@ func TestI22OnlyAnOperatorsFlagBootstrapsAClusterThatHasHadAnEtcd(t *testing.T) 
 		s.wantEtcd(Request{}, refusedEtcd)
 		s.wantEtcd(Request{Automatic: true, AcceptDataLoss: true}, refusedEtcd)
 		s.wantEtcd(Request{Continued: true, AcceptDataLoss: true}, refusedEtcd)
-		s.wantEtcd(Request{Until: UntilInstalled}, etcdOutcome{})
+		s.wantEtcd(Request{Until: api.UntilInstalled}, etcdOutcome{})
 		s.wantEtcd(Request{AcceptDataLoss: true}, replacedEtcd)
 		s.loseEtcd()
 		s.wantEtcd(Request{}, refusedEtcd)
@@ -77,8 +79,8 @@ func TestI22ARenamedClusterHasStillHadItsEtcd(t *testing.T) {
 		}
 		s.restart()
 		plan, err := s.c.Plan(s.t.Context(), Request{Cluster: "b", Selected: s.options.Inventory.Nodes})
-		if err != nil || plan.Etcd != nil || plan.Count(ActionHold) != 4 {
-			s.t.Errorf("the plan has %+v, and holds %d nodes: %v", plan.Etcd, plan.Count(ActionHold), err)
+		if err != nil || plan.Etcd != nil || plan.Show().Count(api.ActionHold) != 4 {
+			s.t.Errorf("the plan has %+v, and holds %d nodes: %v", plan.Etcd, plan.Show().Count(api.ActionHold), err)
 		}
 	})
 }
@@ -140,7 +142,7 @@ func TestI15AnApprovedBootstrapOutlastsAnInterruptionButNotAStopOrItsUse(t *test
 	}{
 		"interrupted":                   {at: atOnce, want: replacedEtcd},
 		"stopped":                       {at: atOnce, stop: true, want: refusedEtcd},
-		"interrupted after it was used": {at: func(e store.Event) bool { return e.State == string(Ready) }, want: refusedEtcd},
+		"interrupted after it was used": {at: func(e store.Event) bool { return e.State == string(lifecycle.Ready) }, want: refusedEtcd},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withCluster(t, func(s *stepsSim) {

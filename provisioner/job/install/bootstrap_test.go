@@ -7,7 +7,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -19,8 +21,8 @@ func TestI6AClusterIsBootstrappedByOneControllerAlone(t *testing.T) {
 		running: map[string]talos.Running{"10.0.0.1": etcdOf(board1, true), "10.0.0.2": etcdOf(board2, true)},
 		members: map[string]bool{},
 	}
-	_, first, _ := inLife(t, s, Installed, stepNone)
-	other, second, _ := inLife(t, s, Installed, stepNone)
+	_, first, _ := inLife(t, s, lifecycle.Installed, stepNone)
+	other, second, _ := inLife(t, s, lifecycle.Installed, stepNone)
 	other.env.opts.Store = first.env.opts.Store
 
 	if err := first.join.etcd.bootstrap(t.Context()); err != nil {
@@ -52,16 +54,16 @@ func TestTheRightToBootstrapIsGivenBackWithTheNode(t *testing.T) {
 	ready.Stage, ready.Ready, ready.Kubernetes = "running", true, talos.Node{Name: "node-1", Registered: true, Ready: true}
 	for name, tt := range map[string]struct {
 		shows talos.Running
-		state State
+		state lifecycle.State
 	}{
-		"ready":            {ready, Ready},
-		"never ready, and": {etcdOf(board1, true), Failed},
+		"ready":            {ready, lifecycle.Ready},
+		"never ready, and": {etcdOf(board1, true), lifecycle.Failed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := &site{running: map[string]talos.Running{"10.0.0.1": etcdOf(board1, true), "10.0.0.2": etcdOf(board2, true)}}
-			c, n, other := inLife(t, s, Installed, stepNone)
-			other.record.State = string(Failed)
+			c, n, other := inLife(t, s, lifecycle.Installed, stepNone)
+			other.record.State = string(lifecycle.Failed)
 			if err := n.join.etcd.bootstrap(t.Context()); err != nil {
 				t.Fatal(err)
 			}
@@ -83,8 +85,8 @@ func TestTheRightToBootstrapIsGivenBackWithTheNode(t *testing.T) {
 func TestI6AClusterIsNotBootstrappedWhileItsRestoreIsUnfinished(t *testing.T) {
 	t.Parallel()
 	s := &site{running: map[string]talos.Running{"10.0.0.1": etcdOf(board1, true), "10.0.0.2": etcdOf(board2, true)}}
-	c, n, other := inLife(t, s, Installed, stepNone)
-	other.record.State, other.record.SeenInMaintenance = string(Installed), true
+	c, n, other := inLife(t, s, lifecycle.Installed, stepNone)
+	other.record.State, other.record.SeenInMaintenance = string(lifecycle.Installed), true
 	if err := (restore.Record{Run: "r"}).Save(c.env.registry(), n.Cluster); err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +94,7 @@ func TestI6AClusterIsNotBootstrappedWhileItsRestoreIsUnfinished(t *testing.T) {
 		t.Fatalf("bootstraps %v (%v), although the empty control planes wait for a snapshot", s.bootstraps, err)
 	}
 	// The approval of the run is older than the restore (I22).
-	if err := errors.Join(restore.End(c.env.registry(), n.Cluster), n.join.etcd.bootstrap(t.Context())); causeOf(err) != CauseBootstrap || len(s.bootstraps) != 0 {
+	if err := errors.Join(restore.End(c.env.registry(), n.Cluster), n.join.etcd.bootstrap(t.Context())); causeOf(err) != api.CauseBootstrap || len(s.bootstraps) != 0 {
 		t.Errorf("bootstraps %v (%v) after the restore was abandoned", s.bootstraps, err)
 	}
 }

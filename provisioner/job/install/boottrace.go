@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )
@@ -141,8 +142,8 @@ func (tr *bootTrace) forgetRequests() {
 
 // noteReturn notes that a node asked for a boot script after it got its machine config. Its
 // firmware went to the network instead of its disk.
-func (tr *bootTrace) noteReturn(state State, source netip.Addr) {
-	if state != Configured && state != Installed {
+func (tr *bootTrace) noteReturn(state lifecycle.State, source netip.Addr) {
+	if state != lifecycle.Configured && state != lifecycle.Installed {
 		return
 	}
 	tr.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/safety/power"
 )
 
 // minCycleSlots keeps the default power window full while a power cycle takes up to 160 seconds.
@@ -17,7 +18,7 @@ type powerGate struct {
 
 	// powerCycles limits how many nodes begin a power cycle in one window of time. powerOns limits how many of them are
 	// then powered on.
-	powerCycles, powerOns *PowerWindow
+	powerCycles, powerOns *power.Window
 	// cycleSlots limits how many nodes wait for powerCycles or are in their power cycle.
 	cycleSlots *semaphore.Weighted
 
@@ -31,29 +32,29 @@ func newPowerGate(env *environment) *powerGate {
 
 	return &powerGate{
 		env:         env,
-		powerCycles: NewPowerWindow(limits),
-		powerOns:    NewPowerWindow(limits.steady()),
+		powerCycles: power.NewWindow(limits),
+		powerOns:    power.NewWindow(limits.Steady()),
 		cycleSlots:  semaphore.NewWeighted(int64(max(minCycleSlots, 4*limits.Parallel))),
 	}
 }
 
 // powerGroups returns the groups that share a circuit breaker with the node: its chassis and its
 // rack.
-func (n *node) powerGroups() []PowerGroup {
+func (n *node) powerGroups() []power.Group {
 	return n.env.groupsOf(n.Labels, n.snapshot().Facts)
 }
 
 // groupsOf returns the groups of a machine with these labels and facts.
-func (env *environment) groupsOf(labels map[string]string, facts identity.Facts) []PowerGroup {
-	power := env.power()
-	var groups []PowerGroup
+func (env *environment) groupsOf(labels map[string]string, facts identity.Facts) []power.Group {
+	limits := env.power()
+	var groups []power.Group
 	// The boards of a chassis report the same system serial. If a machine is alone in its chassis,
 	// the group has one member.
-	if serial := identity.NormalizeSerial(facts.Serial); power.PerChassis > 0 && serial != "" {
-		groups = append(groups, PowerGroup{"chassis " + serial, power.PerChassis})
+	if serial := identity.NormalizeSerial(facts.Serial); limits.PerChassis > 0 && serial != "" {
+		groups = append(groups, power.Group{"chassis " + serial, limits.PerChassis})
 	}
-	if rack := labels[power.RackLabel]; power.PerRack > 0 && rack != "" {
-		groups = append(groups, PowerGroup{"rack " + rack, power.PerRack})
+	if rack := labels[limits.RackLabel]; limits.PerRack > 0 && rack != "" {
+		groups = append(groups, power.Group{"rack " + rack, limits.PerRack})
 	}
 	return groups
 }

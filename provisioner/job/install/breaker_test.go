@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
@@ -20,7 +22,7 @@ func TestTooManyFailuresStopARunBeforeTheNextPowerOn(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 1, nodeOf("a", 1), nodeOf("a", 2), nodeOf("a", 3), nodeOf("a", 4), nodeOf("a", 5), nodeOf("a", 6))
-				l.power = Power{Parallel: 1, Window: 2 * time.Minute}
+				l.power = power.Limits{Parallel: 1, Window: 2 * time.Minute}
 				turns := map[*machine]bool{}
 				l.w.hook = func(what string, m *machine) {
 					l.w.mu.Lock()
@@ -49,7 +51,7 @@ func TestTooManyFailuresStopARunBeforeTheNextPowerOn(t *testing.T) {
 						len(summary.Done), len(summary.Held), len(summary.Failed), len(summary.Unfinished), done, held, failures)
 				}
 				for _, r := range summary.Held {
-					if Cause(r.Cause) != CauseTooManyFailures || r.Hint == "" {
+					if api.Cause(r.Cause) != api.CauseTooManyFailures || r.Hint == "" {
 						t.Errorf("%s is held because of %q, hint %q", r.Name, r.Cause, r.Hint)
 					}
 				}
@@ -87,14 +89,14 @@ func TestNodesThatThePlanRefusedDoNotCountAsFailures(t *testing.T) {
 func TestI10ARestartedControllerCountsThePowerOnsOfTheLastWindow(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		power Power
+		power power.Limits
 		racks [2]string
 		waits bool
 	}{
-		"the fleet's window is full":  {Power{Parallel: 1, Window: 10 * time.Minute}, [2]string{"r1", "r2"}, true},
-		"the rack's window is full":   {Power{Parallel: 9, Window: 10 * time.Minute, PerRack: 1, RackLabel: "rack"}, [2]string{"r1", "r1"}, true},
-		"another rack has a place":    {Power{Parallel: 9, Window: 10 * time.Minute, PerRack: 1, RackLabel: "rack"}, [2]string{"r1", "r2"}, false},
-		"the fleet's window is wider": {Power{Parallel: 2, Window: 10 * time.Minute}, [2]string{"r1", "r1"}, false},
+		"the fleet's window is full":  {power.Limits{Parallel: 1, Window: 10 * time.Minute}, [2]string{"r1", "r2"}, true},
+		"the rack's window is full":   {power.Limits{Parallel: 9, Window: 10 * time.Minute, PerRack: 1, RackLabel: "rack"}, [2]string{"r1", "r1"}, true},
+		"another rack has a place":    {power.Limits{Parallel: 9, Window: 10 * time.Minute, PerRack: 1, RackLabel: "rack"}, [2]string{"r1", "r2"}, false},
+		"the fleet's window is wider": {power.Limits{Parallel: 2, Window: 10 * time.Minute}, [2]string{"r1", "r1"}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -129,7 +131,7 @@ func TestI10SlowPowerOffsDoNotBunchThePowerOns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, nodeOf("a", 1), nodeOf("a", 2), nodeOf("a", 3), nodeOf("a", 4), nodeOf("a", 5), nodeOf("a", 6))
-		l.power = Power{Parallel: 1, Window: 10 * time.Second}
+		l.power = power.Limits{Parallel: 1, Window: 10 * time.Second}
 		for _, m := range l.w.machines {
 			m.lag = time.Minute
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/commandline"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machineconfig/nics"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -46,7 +47,7 @@ func (n *node) bootMAC() string {
 func (n *node) configToSend() (machineconfig.Config, error) {
 	config, err := n.config.BootedFrom(n.bootMAC())
 	if err != nil {
-		return config, failed(CauseMachineConfig, "%w", err)
+		return config, failed(api.CauseMachineConfig, "%w", err)
 	}
 	return config, nil
 }
@@ -69,7 +70,7 @@ func (pl *planner) checkArgs(p PlanNode) *Failure {
 		_, err = commandline.InScript(withoutKexec(args, pl.env.opts.Kexec) + " " + added)
 	}
 	if err != nil {
-		return failed(CauseArguments, "%w", err)
+		return failed(api.CauseArguments, "%w", err)
 	}
 	return nil
 }
@@ -81,7 +82,7 @@ func (cf *configuration) checkCards(ctx context.Context, host string) (config ma
 
 	links, err := n.env.opts.Prober.Links(ctx, host)
 	if err != nil {
-		return config, nil, failed(CauseTalos, "read the links of the machine at %s: %w", host, err)
+		return config, nil, failed(api.CauseTalos, "read the links of the machine at %s: %w", host, err)
 	}
 	seen := seenNICs{host, n.bootMAC(), links}
 	fit, err := n.env.fitConfig(ctx, n.Node, n.config, seen)
@@ -92,7 +93,7 @@ func (cf *configuration) checkCards(ctx context.Context, host string) (config ma
 		fit, err = n.env.fitConfig(ctx, n.Node, n.config, seen)
 	}
 	if err != nil {
-		return config, nil, &Failure{Cause: CauseMachineConfig, Err: fmt.Errorf("%s: %w", n.diskNote(), err), Hint: cardsHint}
+		return config, nil, &Failure{Cause: api.CauseMachineConfig, Err: fmt.Errorf("%s: %w", n.diskNote(), err), Hint: cardsHint}
 	}
 	n.trace.noteBootMAC(fit.bootMAC)
 	n.amend(func(r *store.Node) { r.Warnings = fit.warnings })

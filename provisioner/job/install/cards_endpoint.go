@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -42,7 +43,7 @@ func (env *environment) canHoldEndpoint(ctx context.Context, n inventory.Node) b
 		links, _ = env.adminOf(n).Links(ctx, host) // the state decides without them
 	}
 	if len(links) == 0 { // one that reboots into its installation has just passed this check
-		return State(record.State) == Configured || step(record.Step) == stepApplying
+		return lifecycle.State(record.State) == lifecycle.Configured || step(record.Step) == stepApplying
 	}
 	_, err = seenNICs{host, record.BootMAC, links}.fit(n, config)
 	return err == nil
@@ -67,7 +68,7 @@ func (an *activeNodes) bootsControlPlane(r *run) bool {
 		if n.run != r || n.reinstall || !n.config.ControlPlane() {
 			continue
 		}
-		if !n.Ended() && n.State().Rank() < Maintenance.Rank() {
+		if !n.Ended() && n.State().Rank() < lifecycle.Maintenance.Rank() {
 			return true
 		}
 	}

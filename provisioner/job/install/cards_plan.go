@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -30,8 +31,8 @@ func (pl *planner) judgeNICs(ctx context.Context, p PlanNode, m *observation.Mac
 		return p.refuseNICs(err, cardsHint)
 	}
 	p.Warnings = append(p.Warnings, fit.warnings...)
-	if p.Action == ActionConfigure && bootedWithoutBond(p.node, m.Probe.Cmdline) {
-		return p.decide(ActionInstall, "in maintenance mode at "+p.host+" without its bond; boots again, because that address would stay on a single NIC")
+	if p.Action == api.ActionConfigure && bootedWithoutBond(p.node, m.Probe.Cmdline) {
+		return p.decide(api.ActionInstall, "in maintenance mode at "+p.host+" without its bond; boots again, because that address would stay on a single NIC")
 	}
 	return p
 }
@@ -66,9 +67,9 @@ func (pl *planner) readLinks(ctx context.Context, m *observation.Machine) ([]tal
 func (p PlanNode) refuseNICs(err error, hint string) PlanNode {
 	p.Warnings = nil // they are about work that is not done
 	if p.Reinstall {
-		return p.refuseConfig(held(CauseMachineConfig, "it was not wiped, because it could not be installed afterwards: %w", err), hint)
+		return p.refuseConfig(held(api.CauseMachineConfig, "it was not wiped, because it could not be installed afterwards: %w", err), hint)
 	}
-	return p.refuseConfig(failed(CauseMachineConfig, "nothing was written: %w", err), hint)
+	return p.refuseConfig(failed(api.CauseMachineConfig, "nothing was written: %w", err), hint)
 }
 
 const macsHint = "fix interface or bond.members in the inventory, or the links of the machine config; if the machine does have that NIC, list all its MACs in macs"

@@ -4,7 +4,9 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -15,27 +17,27 @@ func TestI12AnUnreachableMachineIsNotWipedForTheNICOfItsFormerBoard(t *testing.T
 	for name, tt := range map[string]struct {
 		nic            string
 		bmc, inventory []string
-		want           Action
+		want           api.Action
 		warnings       int
 	}{
-		"the same board":                           {secondCard, oldBoard, oldBoard, ActionInstall, 0},
-		"a NIC that only Talos has seen":           {secondCard, oldBoard[:1], oldBoard[:1], ActionInstall, 0},
-		"a name that Talos has not seen":           {"eth7", oldBoard, oldBoard, ActionInstall, 1},
-		"a new board":                              {secondCard, newBoard, newBoard, ActionHold, 0},
-		"a new board with stale macs":              {secondCard, newBoard, oldBoard, ActionHold, 0},
-		"a new board whose BMC lists no MAC":       {secondCard, nil, newBoard, ActionHold, 0},
-		"a new board with the old NIC in macs":     {secondCard, newBoard, []string{macOf(8), secondCard}, ActionInstall, 0},
-		"a new board with the corrected interface": {macOf(9), newBoard, newBoard, ActionInstall, 0},
-		"a new board and the NIC that boots":       {"", newBoard, newBoard, ActionInstall, 0},
+		"the same board":                           {secondCard, oldBoard, oldBoard, api.ActionInstall, 0},
+		"a NIC that only Talos has seen":           {secondCard, oldBoard[:1], oldBoard[:1], api.ActionInstall, 0},
+		"a name that Talos has not seen":           {"eth7", oldBoard, oldBoard, api.ActionInstall, 1},
+		"a new board":                              {secondCard, newBoard, newBoard, api.ActionHold, 0},
+		"a new board with stale macs":              {secondCard, newBoard, oldBoard, api.ActionHold, 0},
+		"a new board whose BMC lists no MAC":       {secondCard, nil, newBoard, api.ActionHold, 0},
+		"a new board with the old NIC in macs":     {secondCard, newBoard, []string{macOf(8), secondCard}, api.ActionInstall, 0},
+		"a new board with the corrected interface": {macOf(9), newBoard, newBoard, api.ActionInstall, 0},
+		"a new board and the NIC that boots":       {"", newBoard, newBoard, api.ActionInstall, 0},
 	} {
-		_, c, n := withCards(t, Pending, tt.nic)
+		_, c, n := withCards(t, lifecycle.Pending, tt.nic)
 		m := &observation.Machine{Node: n.Node, System: observation.Silent}
 		m.Node.MACs = tt.inventory
 		m.BMC.Facts.MACs = tt.bmc
 		m.Record = store.Node{BootMAC: secondCard, Hardware: &store.Hardware{Cards: []store.Card{
 			{Name: "eno1", MAC: macOf(1)}, {Name: "eno2", MAC: secondCard, Carrier: true},
 		}}}
-		p := c.planner.judgeConfig(t.Context(), PlanNode{Action: ActionInstall, Until: UntilReady, Reinstall: true, node: m.Node, config: n.config}, m)
+		p := c.planner.judgeConfig(t.Context(), PlanNode{Action: api.ActionInstall, Until: api.UntilReady, Reinstall: true, node: m.Node, config: n.config}, m)
 		if p.Action != tt.want || len(p.Warnings) != tt.warnings {
 			t.Errorf("%s: %s, want %s: %s %q", name, p.Action, tt.want, p.Reason, p.Warnings)
 		}

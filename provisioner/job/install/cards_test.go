@@ -12,7 +12,9 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/pxe/httpboot"
@@ -46,7 +48,7 @@ func (s *cabled) Apply(ctx context.Context, host string, config []byte, dryRun b
 }
 
 // withCards returns node-1 in a run, with a generated node patch that puts its address on card.
-func withCards(t *testing.T, state State, card string) (*cabled, *Controller, *pipeline) {
+func withCards(t *testing.T, state lifecycle.State, card string) (*cabled, *Controller, *pipeline) {
 	t.Helper()
 	s := &cabled{site: &site{answers: map[string]talos.Observation{}}}
 	c, n, _ := inLife(t, s.site, state, stepNone)
@@ -83,12 +85,12 @@ func bootSecondCard(t *testing.T, c *Controller) httpboot.Answer {
 func planNext(t *testing.T, c *Controller, n *node, reinstall bool) Plan {
 	t.Helper()
 	if err := n.update(func(r *store.Node) {
-		r.Run, r.State, r.Address, r.Facts = "first", string(Maintenance), leasedHost, board1
+		r.Run, r.State, r.Address, r.Facts = "first", string(lifecycle.Maintenance), leasedHost, board1
 	}); err != nil {
 		t.Fatal(err)
 	}
 	clear(c.env.active.nodes)
-	plan, err := c.Plan(t.Context(), Request{Cluster: "a", Selected: []inventory.Node{n.Node}, Until: UntilConfigured, Reinstall: map[string]bool{n.ID(): reinstall}})
+	plan, err := c.Plan(t.Context(), Request{Cluster: "a", Selected: []inventory.Node{n.Node}, Until: api.UntilConfigured, Reinstall: map[string]bool{n.ID(): reinstall}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,13 +101,13 @@ func TestANodeInMaintenanceGetsItsConfigWhereItIsForTheCardThatBooted(t *testing
 	t.Parallel()
 	// The second host is the reserved address, to which a node moves when it renews its lease.
 	for _, host := range []string{leasedHost, home.String()} {
-		s, c, n := withCards(t, Booting, "")
+		s, c, n := withCards(t, lifecycle.Booting, "")
 		if args := bootSecondCard(t, c).Args; !strings.Contains(args, ":node-1:enx0cc47a5e1022:") {
 			t.Errorf("it boots with %q", args)
 		}
 		s.answers[leasedHost] = maintenanceOf(board1)
 		plan := planNext(t, c, n.node, false)
-		if p := plan.Nodes[0]; p.Action != ActionConfigure {
+		if p := plan.Nodes[0]; p.Action != api.ActionConfigure {
 			t.Fatalf("%s: %s", p.Action, p.Reason)
 		}
 		s.answers = map[string]talos.Observation{host: maintenanceOf(board1)}
@@ -117,8 +119,8 @@ func TestANodeInMaintenanceGetsItsConfigWhereItIsForTheCardThatBooted(t *testing
 
 func TestWhatAnswersAtAFormerAddressDecidesThePlan(t *testing.T) {
 	t.Parallel()
-	for want, there := range map[Action]talos.Observation{ActionInstall: maintenanceOf(board2), ActionHold: {State: talos.Configured}} {
-		s, c, n := withCards(t, Booting, "")
+	for want, there := range map[api.Action]talos.Observation{api.ActionInstall: maintenanceOf(board2), api.ActionHold: {State: talos.Configured}} {
+		s, c, n := withCards(t, lifecycle.Booting, "")
 		s.answers[leasedHost] = there
 		if p := planNext(t, c, n.node, false).Nodes[0]; p.Action != want {
 			t.Errorf("%s, want %s: %s", p.Action, want, p.Reason)
@@ -129,7 +131,7 @@ func TestWhatAnswersAtAFormerAddressDecidesThePlan(t *testing.T) {
 // I8: The stored record is all that a process needs to go on with a node between two addresses.
 func TestALostConfigIsSentAgainToTheFormerAddressAndTheNodeAwaitedAtItsIP(t *testing.T) {
 	t.Parallel()
-	s, _, n := withCards(t, Configured, "")
+	s, _, n := withCards(t, lifecycle.Configured, "")
 	n.record.Step, n.record.Address, n.record.BootMAC, n.record.Since = string(stepUnsure), leasedHost, secondCard, time.Now().Add(-time.Minute)
 	s.answers[leasedHost] = maintenanceOf(board1)
 	enter := func(next transition, err error) {
@@ -145,14 +147,14 @@ func TestALostConfigIsSentAgainToTheFormerAddressAndTheNodeAwaitedAtItsIP(t *tes
 	enter(n.configuration.configure(t.Context()))
 	s.running = map[string]talos.Running{n.IP: etcdOf(board1, true)}
 	enter(n.diskBoot.lookInstalled(t.Context()))
-	if r := n.snapshot(); n.State() != Installed || r.Address != n.IP || !slices.Equal(s.sentTo, []string{leasedHost}) || !strings.Contains(s.sent, secondCard) {
+	if r := n.snapshot(); n.State() != lifecycle.Installed || r.Address != n.IP || !slices.Equal(s.sentTo, []string{leasedHost}) || !strings.Contains(s.sent, secondCard) {
 		t.Errorf("it is %s at %s; %v got\n%s", r.State, r.Address, s.sentTo, s.sent)
 	}
 }
 
 func TestAConfigByURLIsForTheCardThatBooted(t *testing.T) {
 	t.Parallel()
-	_, c, n := withCards(t, Booting, "")
+	_, c, n := withCards(t, lifecycle.Booting, "")
 	c.env.opts.Delivery = DeliverByURL
 	n.renewToken()
 	if got, _ := c.HandOut(bootSecondCard(t, c).ConfigToken, home); !strings.Contains(string(got.Data), secondCard) {
@@ -162,13 +164,13 @@ func TestAConfigByURLIsForTheCardThatBooted(t *testing.T) {
 
 func TestI12AConfigForAMissingCardIsNotSentAndNothingIsWipedForIt(t *testing.T) {
 	t.Parallel()
-	s, c, n := withCards(t, Maintenance, "enp9s0")
+	s, c, n := withCards(t, lifecycle.Maintenance, "enp9s0")
 	s.answers[n.IP] = maintenanceOf(board1)
-	if _, err := n.configuration.configure(t.Context()); causeOf(err) != CauseMachineConfig || s.dryRuns+s.applies > 0 {
+	if _, err := n.configuration.configure(t.Context()); causeOf(err) != api.CauseMachineConfig || s.dryRuns+s.applies > 0 {
 		t.Errorf("%v, after %d dry runs", err, s.dryRuns)
 	}
 	s.answers[n.IP], s.running = talos.Observation{State: talos.Configured}, map[string]talos.Running{n.IP: etcdOf(board1, false)}
-	if p := planNext(t, c, n.node, true).Nodes[0]; p.Action != ActionHold || !strings.Contains(p.Reason, "enp9s0") || !strings.Contains(p.Reason, "eno2") {
+	if p := planNext(t, c, n.node, true).Nodes[0]; p.Action != api.ActionHold || !strings.Contains(p.Reason, "enp9s0") || !strings.Contains(p.Reason, "eno2") {
 		t.Errorf("%s: %s", p.Action, p.Reason)
 	}
 }
@@ -193,17 +195,17 @@ func TestAMachineThatAskedForNoScriptUsesTheCardAtWhichItAnswers(t *testing.T) {
 
 func TestASignedImageIsConfirmedAtTheLeaseOfAnotherCard(t *testing.T) {
 	t.Parallel()
-	s, _, n := withCards(t, Booting, "")
+	s, _, n := withCards(t, lifecycle.Booting, "")
 	n.SecureBoot, s.answers[leasedHost] = true, maintenanceOf(board1)
 	n.trace.noteStage(stageImage, netip.MustParseAddr(leasedHost))
-	if next, err := n.networkBoot.probe(t.Context()); next.State != Maintenance || n.snapshot().Address != leasedHost {
+	if next, err := n.networkBoot.probe(t.Context()); next.State != lifecycle.Maintenance || n.snapshot().Address != leasedHost {
 		t.Errorf("%+v, %v", next, err)
 	}
 }
 
 func TestABootOverAnInstallationPutsNoAddressOnTheCardThatBooted(t *testing.T) {
 	t.Parallel()
-	_, c, n := withCards(t, Booting, "")
+	_, c, n := withCards(t, lifecycle.Booting, "")
 	n.bootedOver, n.KernelArgs = true, "a=1"
 	if args := bootSecondCard(t, c).Args; args != "a=1" {
 		t.Errorf("it boots with %q", args)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/support/storetest"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -63,7 +64,7 @@ func TestARunWhoseClaimIsLostEndsAndTouchesNothingMore(t *testing.T) {
 				}
 			}
 			l.onEvent = func(e store.Event) {
-				if State(e.State) == PowerCycled && tt.request == "" && lost.Err() == nil {
+				if lifecycle.State(e.State) == lifecycle.PowerCycled && tt.request == "" && lost.Err() == nil {
 					if err := loseAll(t.Context()); err != nil {
 						t.Error(err)
 					}
@@ -104,7 +105,7 @@ func (l *lab) anotherGoesOn(t *testing.T, endpoint string, m *machine) {
 	on, stop := context.WithTimeout(t.Context(), 20*time.Second)
 	defer stop()
 	l.onEvent = func(e store.Event) {
-		if State(e.State) == PowerCycled {
+		if lifecycle.State(e.State) == lifecycle.PowerCycled {
 			stop()
 		}
 	}

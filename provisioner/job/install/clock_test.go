@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -48,22 +49,22 @@ func resumed(t *testing.T, left store.Node, leased, up bool, check func(l *lab, 
 func TestI8ANodeThatCameUpWhileNoControllerWasThereIsNotPowerCycledAgain(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		state  State
+		state  lifecycle.State
 		step   step
 		on     time.Duration // when it was switched on, relative to now
 		leased bool
 	}{
-		"switched on, an hour ago":                           {PowerCycled, stepNone, -time.Hour, false},
-		"booting, an hour ago":                               {Booting, step(stageInitramfs), -time.Hour, false},
-		"booting, an hour ago, its address is a lease":       {Booting, step(stageDHCP), -time.Hour, true},
-		"booting, a year ago":                                {Booting, step(stageDHCP), -365 * 24 * time.Hour, false},
-		"booting, in a year: the clock was set back":         {Booting, step(stageDHCP), 365 * 24 * time.Hour, false},
-		"the answer to the power-on was lost, an hour ago":   {Armed, stepPoweringOn, -time.Hour, false},
-		"the answer to the power-on was lost, just now":      {Armed, stepPoweringOn, 0, false},
-		"just switched on, and within its boot timeout":      {PowerCycled, stepNone, -time.Minute, false},
-		"just before the boot timeout is over":               {PowerCycled, stepNone, -8*time.Minute + time.Millisecond, false},
-		"in the moment in which the boot timeout is over":    {PowerCycled, stepNone, -8 * time.Minute, false},
-		"with all attempts made, and long after the last of": {Booting, step(stageKernel), -time.Hour, false},
+		"switched on, an hour ago":                           {lifecycle.PowerCycled, stepNone, -time.Hour, false},
+		"booting, an hour ago":                               {lifecycle.Booting, step(stageInitramfs), -time.Hour, false},
+		"booting, an hour ago, its address is a lease":       {lifecycle.Booting, step(stageDHCP), -time.Hour, true},
+		"booting, a year ago":                                {lifecycle.Booting, step(stageDHCP), -365 * 24 * time.Hour, false},
+		"booting, in a year: the clock was set back":         {lifecycle.Booting, step(stageDHCP), 365 * 24 * time.Hour, false},
+		"the answer to the power-on was lost, an hour ago":   {lifecycle.Armed, stepPoweringOn, -time.Hour, false},
+		"the answer to the power-on was lost, just now":      {lifecycle.Armed, stepPoweringOn, 0, false},
+		"just switched on, and within its boot timeout":      {lifecycle.PowerCycled, stepNone, -time.Minute, false},
+		"just before the boot timeout is over":               {lifecycle.PowerCycled, stepNone, -8*time.Minute + time.Millisecond, false},
+		"in the moment in which the boot timeout is over":    {lifecycle.PowerCycled, stepNone, -8 * time.Minute, false},
+		"with all attempts made, and long after the last of": {lifecycle.Booting, step(stageKernel), -time.Hour, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -92,19 +93,19 @@ func TestAStoredTimeInTheFutureIsWaitedForNoLongerThanItsInterval(t *testing.T) 
 	t.Parallel()
 	const year = 365 * 24 * time.Hour
 	for name, tt := range map[string]struct {
-		state  State
+		state  lifecycle.State
 		on     time.Duration
 		offAt  time.Duration // when its next power-off comes, after the start of the run
 		within time.Duration
 	}{
-		"a new life, switched on in a year":     {Failed, year, 5 * time.Minute, 30 * time.Second},
-		"a new life, switched on in a minute":   {Failed, time.Minute, 5 * time.Minute, 30 * time.Second},
-		"a new life, switched on just now":      {Failed, 0, 5 * time.Minute, 30 * time.Second},
-		"a new life, switched on a year ago":    {Failed, -year, 0, 30 * time.Second},
-		"it boots, switched on in a year":       {Booting, year, 8 * time.Minute, 30 * time.Second},
-		"it boots, switched on just now":        {Booting, 0, 8 * time.Minute, 30 * time.Second},
-		"it boots, switched on seven minutes":   {Booting, -7 * time.Minute, time.Minute, 30 * time.Second},
-		"it boots, switched on a long time ago": {Booting, -year, 0, 30 * time.Second},
+		"a new life, switched on in a year":     {lifecycle.Failed, year, 5 * time.Minute, 30 * time.Second},
+		"a new life, switched on in a minute":   {lifecycle.Failed, time.Minute, 5 * time.Minute, 30 * time.Second},
+		"a new life, switched on just now":      {lifecycle.Failed, 0, 5 * time.Minute, 30 * time.Second},
+		"a new life, switched on a year ago":    {lifecycle.Failed, -year, 0, 30 * time.Second},
+		"it boots, switched on in a year":       {lifecycle.Booting, year, 8 * time.Minute, 30 * time.Second},
+		"it boots, switched on just now":        {lifecycle.Booting, 0, 8 * time.Minute, 30 * time.Second},
+		"it boots, switched on seven minutes":   {lifecycle.Booting, -7 * time.Minute, time.Minute, 30 * time.Second},
+		"it boots, switched on a long time ago": {lifecycle.Booting, -year, 0, 30 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -165,7 +166,7 @@ func TestI7APowerOnThatWasNotDoneIsDoneWithATimeOfItsOwn(t *testing.T) {
 		if len(late) == 2 && late[1]-late[0] < l.budgets.BootTimeout-latency || len(late) > 2 || len(late) == 0 {
 			t.Errorf("switched on %v after the restart; want once, and again when its boot timeout is over at the soonest", late)
 		}
-		if r := l.record("a/node-1"); State(r.State) != Maintenance || r.Attempts > l.budgets.Attempts {
+		if r := l.record("a/node-1"); lifecycle.State(r.State) != lifecycle.Maintenance || r.Attempts > l.budgets.Attempts {
 			t.Errorf("%s after %d attempts: %s", r.State, r.Attempts, r.Error)
 		}
 	})

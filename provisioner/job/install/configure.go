@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -49,11 +50,11 @@ func (cf *configuration) configure(ctx context.Context) (transition, error) {
 	host := n.host()
 	disks, err := n.env.opts.Prober.Disks(ctx, host)
 	if err != nil {
-		return transition{}, failed(CauseTalos, "read the disks of the machine at %s: %w", host, err)
+		return transition{}, failed(api.CauseTalos, "read the disks of the machine at %s: %w", host, err)
 	}
 	disk, err := n.config.SelectDisk(disks)
 	if err != nil {
-		return transition{}, n.env.withDiskHint(n.Node, disks, failed(CauseInstallDisk, "%s: %w", n.diskNote(), err))
+		return transition{}, n.env.withDiskHint(n.Node, disks, failed(api.CauseInstallDisk, "%s: %w", n.diskNote(), err))
 	}
 	config, warnings, err := cf.checkCards(ctx, host)
 	if err != nil {
@@ -84,7 +85,7 @@ func (cf *configuration) configure(ctx context.Context) (transition, error) {
 	if len(answer.Warnings) > 0 {
 		message += "; Talos warns: " + strings.Join(answer.Warnings, "; ")
 	}
-	return transition{State: Maintenance, Step: stepApplying, Message: message}, nil
+	return transition{State: lifecycle.Maintenance, Step: stepApplying, Message: message}, nil
 }
 
 // diskID identifies the install disk across boots. An array is identified by its members, because Linux names it anew.
@@ -119,7 +120,7 @@ func (cf *configuration) apply(ctx context.Context) (transition, error) {
 	}
 	cf.configsSent++
 	if cf.configsSent > maxApplies {
-		return transition{}, failed(CauseTalos, "its machine config was sent %d times, and it is still in maintenance mode", maxApplies)
+		return transition{}, failed(api.CauseTalos, "its machine config was sent %d times, and it is still in maintenance mode", maxApplies)
 	}
 	config, err := n.configToSend()
 	if err != nil {
@@ -132,7 +133,7 @@ func (cf *configuration) apply(ctx context.Context) (transition, error) {
 		var refused *Failure
 		switch {
 		case err == nil:
-			return transition{State: Configured, Message: "accepted its machine config and is installing"}, nil
+			return transition{State: lifecycle.Configured, Message: "accepted its machine config and is installing"}, nil
 		case ctx.Err() != nil:
 			return transition{}, ctx.Err()
 		case lifecycle.IsStoreError(err):
@@ -140,15 +141,15 @@ func (cf *configuration) apply(ctx context.Context) (transition, error) {
 		case errors.As(err, &refused), errors.Is(err, talos.ErrConfigRefused):
 			return transition{}, refusedConfig(ctx, "the node rejected its machine config", err)
 		case errors.Is(err, talos.ErrOutcomeUnknown):
-			return transition{State: Configured, Step: stepUnsure, Message: "machine config sent; the connection closed before a response"}, nil
+			return transition{State: lifecycle.Configured, Step: stepUnsure, Message: "machine config sent; the connection closed before a response"}, nil
 		case errors.Is(err, talos.ErrApplyInProgress), errors.Is(err, talos.ErrNotInMaintenance):
-			return transition{State: Configured, Step: stepUnsure, Message: "already has a machine config and is installing"}, nil
+			return transition{State: lifecycle.Configured, Step: stepUnsure, Message: "already has a machine config and is installing"}, nil
 		}
 		select {
 		case <-ctx.Done():
 			return transition{}, ctx.Err()
 		case <-patience.C:
-			return transition{State: Configured, Step: stepUnsure, Message: fmt.Sprintf("the connection to its maintenance API closed while its config was being sent (%v)", err)}, nil
+			return transition{State: lifecycle.Configured, Step: stepUnsure, Message: fmt.Sprintf("the connection to its maintenance API closed while its config was being sent (%v)", err)}, nil
 		case <-time.After(n.env.opts.PollInterval):
 		}
 	}
@@ -161,7 +162,7 @@ func (n *node) checkMachine(o talos.Observation) error {
 		return &lifecycle.StoreError{Err: err}
 	}
 	if miss := n.env.confirm(n.Node, o); miss != "" {
-		return failed(CauseWrongMachine, "at %s %s", n.host(), miss)
+		return failed(api.CauseWrongMachine, "at %s %s", n.host(), miss)
 	}
 	return nil
 }
@@ -176,9 +177,9 @@ func refusedConfig(ctx context.Context, what string, err error) error {
 	case errors.As(err, &f):
 		return f
 	case errors.Is(err, talos.ErrConfigRefused):
-		return failed(CauseMachineConfig, "%s: %w", what, err)
+		return failed(api.CauseMachineConfig, "%s: %w", what, err)
 	case errors.Is(err, talos.ErrNotInMaintenance):
-		return failed(CauseConfigured, "%s: someone else configured it in the meantime: %w", what, err)
+		return failed(api.CauseConfigured, "%s: someone else configured it in the meantime: %w", what, err)
 	}
-	return failed(CauseTalos, "%s: %w", what, err)
+	return failed(api.CauseTalos, "%s: %w", what, err)
 }

@@ -29,6 +29,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
 	"github.com/talos-provision/provision/provisioner/safety/guard/vip"
 	"github.com/talos-provision/provision/provisioner/safety/outlet"
+	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -151,7 +152,7 @@ type Options struct {
 	// nodes.
 	Site    string
 	Store   *store.Store
-	Power   Power
+	Power   power.Limits
 	Budgets Budgets
 	// Leases returns the addresses that our DHCP gave to each MAC, from all valid leases, with the
 	// latest first. A MAC is in lower case with colons. The addresses of nodes without a static

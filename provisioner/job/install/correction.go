@@ -13,6 +13,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
@@ -38,11 +39,11 @@ func (pl *planner) judgeCorrections(ctx context.Context, plan *Plan, known *mach
 	comparing.SetLimit(fitParallel)
 	for i, p := range plan.Nodes {
 		mayHaveConfig := step(p.record.Step) == stepApplying && p.Power == string(bmc.Off)
-		resumesWaiting := p.Action == ActionResume && (mayHaveConfig || State(p.record.State).Rank() >= Configured.Rank())
-		waits := p.Action == ActionFollow || resumesWaiting
+		resumesWaiting := p.Action == api.ActionResume && (mayHaveConfig || lifecycle.State(p.record.State).Rank() >= lifecycle.Configured.Rank())
+		waits := p.Action == api.ActionFollow || resumesWaiting
 		responds := p.configured != nil && p.configured.System == observation.Configured
 		switch {
-		case !waits, !p.Until.needsAccess(), p.config.Data() == nil:
+		case !waits, !p.Until.NeedsAccess(), p.config.Data() == nil:
 		case !responds:
 			plan.Nodes[i] = judgeAwaited(p, known.Find(p.node, p.Facts), cut)
 		default:
@@ -118,7 +119,7 @@ func (pl *planner) judgeCorrection(ctx context.Context, p PlanNode, clusterIsNew
 
 func (pl *planner) planCorrection(ctx context.Context, p PlanNode, found drift.Node) PlanNode {
 	if obstacle := findCorrectionObstacle(p, found); obstacle != "" {
-		f := held(CauseMachineConfig, "it has never been Ready, and its changed machine config needs a new installation: %s", obstacle)
+		f := held(api.CauseMachineConfig, "it has never been Ready, and its changed machine config needs a new installation: %s", obstacle)
 		f.Hint = "undo that change, or run `" + reinstallCommand(p.node, Request{}) + "`"
 		return p.refuse(f)
 	}
@@ -133,12 +134,12 @@ func (pl *planner) planCorrection(ctx context.Context, p PlanNode, found drift.N
 	}
 	links, err := pl.readLinks(ctx, p.configured)
 	if err != nil {
-		return p.refuse(failed(CauseTalos, "read the links of the machine at %s: %w", p.host, err))
+		return p.refuse(failed(api.CauseTalos, "read the links of the machine at %s: %w", p.host, err))
 	}
 	bootMAC := cmp.Or(found.Active.CardMAC(), p.configured.Record.BootMAC)
 	fit, err := pl.env.fitConfig(ctx, p.node, p.config, seenNICs{p.host, bootMAC, links})
 	if err != nil {
-		return p.refuse(&Failure{Cause: CauseMachineConfig, Err: err, Hint: cardsHint})
+		return p.refuse(&Failure{Cause: api.CauseMachineConfig, Err: err, Hint: cardsHint})
 	}
 	p.Warnings = append(p.Warnings, fit.warnings...)
 	p.correction = &correction{config: fit.config, changes: strings.Join(changes, ", "), reboots: found.NeedsReboot(), drift: found}
@@ -148,7 +149,7 @@ func (pl *planner) planCorrection(ctx context.Context, p PlanNode, found drift.N
 	if found.RestartsAPI || changesImages { // a kubelet that has never reached the API server can keep the old static pods for minutes
 		p.correction.reboots = runsFromDisk(p.configured.Running)
 	}
-	p.state = Configured // no control plane bootstraps meanwhile
+	p.state = lifecycle.Configured // no control plane bootstraps meanwhile
 	p.Reason = "has never been Ready, and gets its changed machine config: " + p.correction.changes
 	if p.correction.reboots {
 		p.Reason += "; it reboots for that"
@@ -164,7 +165,7 @@ func planRetry(p PlanNode) PlanNode {
 	}
 
 	p.correction = &correction{config: p.config, reboots: true}
-	p.state = Configured
+	p.state = lifecycle.Configured
 	p.Reason = "has never been Ready, and reboots to pull " + pull.Image + " again"
 
 	return p
@@ -204,7 +205,7 @@ func (db *diskBoot) sendCorrection(ctx context.Context, host string, running tal
 	planned := db.correction
 	db.correction = nil
 	if mayHaveWorked(ctx, n.admin, host, running) {
-		f := held(CauseConfigured, "it may have become Ready since the plan, so it has not got its changed machine config")
+		f := held(api.CauseConfigured, "it may have become Ready since the plan, so it has not got its changed machine config")
 		f.Hint = "send that with " + advice.ConfigApply.Of(n.Cluster).Inline()
 		return f
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -160,7 +161,7 @@ func (k *crash) judgeNode(n inventory.Node, cycles int) {
 			ons++
 		}
 	}
-	if record := k.record(n.ID()); offs != cycles || ons != cycles || record.Attempts != cycles && record.Attempts != 0 || State(record.State) != Maintenance {
+	if record := k.record(n.ID()); offs != cycles || ons != cycles || record.Attempts != cycles && record.Attempts != 0 || lifecycle.State(record.State) != lifecycle.Maintenance {
 		k.t.Errorf("%s was powered off %d times and on %d times, want %d each; recorded are %d attempts, %s (%s)\n%s",
 			n.ID(), offs, ons, cycles, record.Attempts, record.State, record.Error, k.w.history(k.w.behind(n.BMC.Address)))
 	}

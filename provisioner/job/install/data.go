@@ -8,10 +8,12 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/approval"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 )
 
@@ -122,7 +124,7 @@ func (p PlanNode) consentToData(consent preflight.Consent, request Request) pref
 	consent.WithoutKubernetes = request.AcceptDataLoss || p.beforeEtcd
 	consent.Command = commandWithVolumes(p.node, request, p.Reinstall)
 	if p.Reinstall && p.mayOnlyLook() {
-		consent.NoWipeCommand = reinstallCommand(p.node, Request{Until: UntilMaintenance})
+		consent.NoWipeCommand = reinstallCommand(p.node, Request{Until: api.UntilMaintenance})
 	}
 
 	// Nobody confirms an automatic plan. And after a refusal, the same command with --yes must not be enough.
@@ -137,7 +139,7 @@ func (pm *permits) consentToData(consent preflight.Consent) preflight.Consent {
 	record := n.snapshot()
 
 	request := Request{
-		Until: Goal(n.run.Until), WipeDataDisks: consentTo(record.DataWipe).Method, AcceptDataLoss: n.run.AcceptDataLoss,
+		Until: api.Goal(n.run.Until), WipeDataDisks: consentTo(record.DataWipe).Method, AcceptDataLoss: n.run.AcceptDataLoss,
 		NoDrain: slices.Contains(approved.Accepted, approval.NoDrain), OutsideWindow: n.run.outsideWindow,
 	}
 	consent.Command = commandWithVolumes(n.Node, request, n.reinstall)
@@ -169,7 +171,7 @@ func (pm *permits) rereadClaims(ctx context.Context, m *observation.Machine, act
 	n := pm.node
 	record := n.snapshot()
 
-	isDue := action == preflight.Reinstall && n.State() == Pending || action == preflight.Wipe
+	isDue := action == preflight.Reinstall && n.State() == lifecycle.Pending || action == preflight.Wipe
 	if action == preflight.Sweep {
 		sweeps := n.reinstall && len(preflight.Leftovers(withoutInstaller(m))) > 0
 		isDue = sweeps || record.DataWipe != nil || preflight.MayHoldClaims(m)
@@ -193,7 +195,7 @@ func (p PlanNode) mayOnlyLook() bool { return !p.Manual && !p.hasMoved }
 // lookInstead lets a silent machine boot without a wipe, if the request does not name the data that it had. If it then reaches
 // maintenance mode, it has no installation, as after the swap of its system disk.
 func (pl *planner) lookInstead(p PlanNode, m *observation.Machine, request Request) PlanNode {
-	if m.System != observation.Silent || request.Until != UntilMaintenance || request.WipeDataDisks != "" || !p.mayOnlyLook() {
+	if m.System != observation.Silent || request.Until != api.UntilMaintenance || request.WipeDataDisks != "" || !p.mayOnlyLook() {
 		return p
 	}
 

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -15,16 +17,16 @@ func TestI31ANodeThatIsOffLosesItsDirectoriesOnlyIfTheyAreNamed(t *testing.T) {
 	const directory = "/var/lib/longhorn"
 
 	for name, tt := range map[string]struct {
-		until     Goal
+		until     api.Goal
 		named     []string
 		isSwapped bool
-		state     State
+		state     lifecycle.State
 		wipes     int
 	}{
-		"nothing is named":                    {until: UntilReady, state: Held},
-		"the directory is named":              {until: UntilMaintenance, named: []string{directory}, state: Maintenance, wipes: 1},
-		"its system disk has been replaced":   {until: UntilMaintenance, isSwapped: true, state: Maintenance},
-		"the wrong server has got a new disk": {until: UntilMaintenance, state: Held},
+		"nothing is named":                    {until: api.UntilReady, state: lifecycle.Held},
+		"the directory is named":              {until: api.UntilMaintenance, named: []string{directory}, state: lifecycle.Maintenance, wipes: 1},
+		"its system disk has been replaced":   {until: api.UntilMaintenance, isSwapped: true, state: lifecycle.Maintenance},
+		"the wrong server has got a new disk": {until: api.UntilMaintenance, state: lifecycle.Held},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -58,7 +60,7 @@ func TestI31ANodeThatIsOffLosesItsDirectoriesOnlyIfTheyAreNamed(t *testing.T) {
 				}
 
 				got, wipes := l.record(n.ID()), len(l.deeds("", didWipe))
-				if State(got.State) != tt.state || wipes != tt.wipes {
+				if lifecycle.State(got.State) != tt.state || wipes != tt.wipes {
 					t.Errorf("it is %s (%s) after %d wipes, want %s after %d", got.State, got.Error, wipes, tt.state, tt.wipes)
 				}
 			})

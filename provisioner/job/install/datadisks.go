@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/diskwipe"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
@@ -45,11 +46,13 @@ func consentTo(w *store.DataWipe) preflight.DataWipe {
 }
 
 // wipesData reports whether a node is in maintenance, and has data disks left to wipe.
-func wipesData(r store.Node) bool { return State(r.State) == Maintenance && r.DataWipe != nil }
+func wipesData(r store.Node) bool {
+	return lifecycle.State(r.State) == lifecycle.Maintenance && r.DataWipe != nil
+}
 
 // beforeConfig reports whether an interrupted run has left a node with work to do before its machine config.
 func beforeConfig(r store.Node) bool {
-	return State(r.State).Rank() < Maintenance.Rank() || wipesData(r)
+	return lifecycle.State(r.State).Rank() < lifecycle.Maintenance.Rank() || wipesData(r)
 }
 
 // wipeData is the step of Maintenance that wipes the data disks. Only the client's own limit applies, which follows their size.
@@ -77,15 +80,15 @@ func (dp *diskPreparation) wipeData(ctx context.Context) (transition, error) {
 	case err == nil:
 		disks, _ := n.env.opts.Prober.Disks(ctx, n.host()) // without them, the record keeps the old ones
 		n.noteHardware(talos.Observation{Disks: disks})
-		return transition{State: Maintenance, Message: "is in maintenance mode, and " + diskwipe.Scope(permit.DataWipe()) + " wiped", Change: func(r *store.Node) { r.DataWipe = nil }}, nil
+		return transition{State: lifecycle.Maintenance, Message: "is in maintenance mode, and " + diskwipe.Scope(permit.DataWipe()) + " wiped", Change: func(r *store.Node) { r.DataWipe = nil }}, nil
 	case ctx.Err() != nil:
 		return transition{}, ctx.Err()
 	case refused, lifecycle.IsStoreError(err):
 		return transition{}, err
 	}
-	without := reinstallCommand(n.Node, Request{Until: Goal(n.run.Until), WipeVolumes: n.run.WipeVolumes})
+	without := reinstallCommand(n.Node, Request{Until: api.Goal(n.run.Until), WipeVolumes: n.run.WipeVolumes})
 	hint := cmp.Or(diskwipe.AdviseWithout(err, without), "check the server console, and wait for a wipe that Talos is still doing")
-	return transition{}, &Failure{Cause: CauseVolumes, Err: fmt.Errorf("wipe its data disks: %w", err), Hint: hint}
+	return transition{}, &Failure{Cause: api.CauseVolumes, Err: fmt.Errorf("wipe its data disks: %w", err), Hint: hint}
 }
 
 // commandWithData returns the command that repeats the node's reinstallation with the wipe of its data disks, or "" if it has none left.
@@ -94,7 +97,7 @@ func (n *node) commandWithData() string {
 	if w.Method == "" {
 		return ""
 	}
-	return reinstallCommand(n.Node, Request{Until: Goal(n.run.Until), WipeVolumes: n.run.WipeVolumes, WipeDataDisks: w.Method})
+	return reinstallCommand(n.Node, Request{Until: api.Goal(n.run.Until), WipeVolumes: n.run.WipeVolumes, WipeDataDisks: w.Method})
 }
 
 // withDataHint adds that command to a failure, because a retry without the flag would keep the disks (I21).

@@ -10,9 +10,11 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/diskwipe"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -27,7 +29,7 @@ func (pl *planner) judgeData(ctx context.Context, p PlanNode, m *observation.Mac
 	if m.Record.Run == unfinished {
 		left = m.Record.DataWipe
 	}
-	resumes := left != nil && p.Action == ActionResume
+	resumes := left != nil && p.Action == api.ActionResume
 	switch {
 	case !p.Reinstall, request.Automatic:
 	case request.Continued && resumes:
@@ -47,19 +49,19 @@ func (pl *planner) judgeData(ctx context.Context, p PlanNode, m *observation.Mac
 	}
 	request.WipeDataDisks = talos.WipeMethod(left.Method)
 	text := fmt.Sprintf("run %s has not finished wiping %s", unfinished, diskwipe.Names(left.Disks))
-	if m.System != observation.Maintenance && State(m.Record.State) != Maintenance { // a hold might leave it off (I6)
+	if m.System != observation.Maintenance && lifecycle.State(m.Record.State) != lifecycle.Maintenance { // a hold might leave it off (I6)
 		p.Reason += "; its data disks are no longer wiped"
 		p.Warnings = append(p.Warnings, text+", and this plan keeps them; to wipe them, run "+reinstallCommand(p.node, request))
 		return p
 	}
-	f := held(CauseVolumes, "%s", text)
+	f := held(api.CauseVolumes, "%s", text)
 	f.Hint = "to keep them as they are, retry; to wipe them, run " + reinstallCommand(p.node, request)
 	return p.refuseData(f)
 }
 
 // awaitsConfig reports whether a machine is in maintenance or on its way there, and no machine config was sent to it.
 func (p PlanNode) awaitsConfig() bool {
-	return p.Action == ActionInstall || p.state == Maintenance || p.Action == ActionResume && beforeConfig(p.record)
+	return p.Action == api.ActionInstall || p.state == lifecycle.Maintenance || p.Action == api.ActionResume && beforeConfig(p.record)
 }
 
 // selectDataDisks reads the data disks of a machine, and adds them to its plan if the preflight allows their wipe.
@@ -108,18 +110,18 @@ func (pl *planner) withDataWipe(p PlanNode, w preflight.DataWipe, request Reques
 		p.Warnings = append(p.Warnings, skipped.String())
 	}
 	unsupported := !talos.WipesInMaintenance(p.TalosVersion)
-	skipsMaintenance := cmp.Or(p.state, State(p.record.State)) != Maintenance && pl.env.fetchesConfig(p.node, p.Until)
+	skipsMaintenance := cmp.Or(p.state, lifecycle.State(p.record.State)) != lifecycle.Maintenance && pl.env.fetchesConfig(p.node, p.Until)
 	switch {
 	case len(w.Disks) == 0 && (unsupported || skipsMaintenance):
 		return p
 	case unsupported:
-		f := held(CauseVolumes, "Talos %s cannot wipe data disks in maintenance mode", p.TalosVersion)
+		f := held(api.CauseVolumes, "Talos %s cannot wipe data disks in maintenance mode", p.TalosVersion)
 		f.Hint = "omit --wipe-data-disks, and use `provision wipe` once it is installed; or raise its talosVersion"
 		return p.refuseData(f)
 	case skipsMaintenance:
 		return p.refuseData(viaMaintenance(p.node, request, errors.New("with talos.delivery: url it does not stop in maintenance mode, where data disks are wiped")))
-	case p.Action == ActionDone:
-		p.Action = ActionConfigure
+	case p.Action == api.ActionDone:
+		p.Action = api.ActionConfigure
 	}
 	p.DataWipe = &store.DataWipe{Method: string(w.Method), Disks: append([]store.DataDisk{}, w.Disks...), Skipped: w.Skipped}
 	p.Reason += "; " + diskwipe.Scope(w) + " wiped with the method " + p.DataWipe.Method
@@ -147,8 +149,8 @@ func (p PlanNode) refuseData(f *Failure) PlanNode {
 
 // viaMaintenance holds a node whose data disks can be wiped once it is in maintenance.
 func viaMaintenance(n inventory.Node, request Request, reason error) *Failure {
-	request.Until, request.WipeDataDisks = UntilMaintenance, ""
-	return &Failure{Cause: CauseVolumes, Err: reason, Hold: true, Hint: fmt.Sprintf("first run `%s`; then repeat this command, or use `provision wipe`", reinstallCommand(n, request))}
+	request.Until, request.WipeDataDisks = api.UntilMaintenance, ""
+	return &Failure{Cause: api.CauseVolumes, Err: reason, Hold: true, Hint: fmt.Sprintf("first run `%s`; then repeat this command, or use `provision wipe`", reinstallCommand(n, request))}
 }
 
 // reinstallCommand returns the command that reinstalls one node with the goal, the wipes and the risks of a request.

@@ -11,6 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -40,14 +42,14 @@ func inDataLab(t *testing.T, name string, test func(*testing.T, *dataLab)) {
 }
 
 // wiping names node-2 with --reinstall and --wipe-data-disks.
-func (d *dataLab) wiping(method talos.WipeMethod, until Goal) Request {
+func (d *dataLab) wiping(method talos.WipeMethod, until api.Goal) Request {
 	r := d.reinstall(1)
 	r.WipeDataDisks, r.Until, r.Daemon = method, until, true
 	return r
 }
 
 // continuing is the request with which a daemon continues the unfinished run.
-func (d *dataLab) continuing(c *Controller, until Goal) Request {
+func (d *dataLab) continuing(c *Controller, until api.Goal) Request {
 	d.t.Helper()
 	run, _, errRun := d.state.UnfinishedRun("a", "")
 	begun, err := c.BegunReinstalls(run)
@@ -69,11 +71,11 @@ func (d *dataLab) planned(c *Controller, r Request) Plan {
 }
 
 // carryOut fails the test unless the run leaves node-2 in a state.
-func (d *dataLab) carryOut(c *Controller, r Request, want State) store.Node {
+func (d *dataLab) carryOut(c *Controller, r Request, want lifecycle.State) store.Node {
 	d.t.Helper()
 	_, err := d.run(c, r)
 	record := d.record(dataNode)
-	if err != nil || State(record.State) != want || record.DataWipe != nil {
+	if err != nil || lifecycle.State(record.State) != want || record.DataWipe != nil {
 		d.t.Fatalf("%v; the node is %s (%s), with %v to wipe; want %s", err, record.State, record.Error, record.DataWipe, want)
 	}
 	return record
@@ -125,7 +127,7 @@ func (d *dataLab) replaceFirst() {
 
 func TestI16AReinstallationWipesTheDataDisksThatItsPlanNames(t *testing.T) {
 	t.Parallel()
-	for _, until := range []Goal{UntilMaintenance, UntilConfigured} {
+	for _, until := range []api.Goal{api.UntilMaintenance, api.UntilConfigured} {
 		for _, method := range []talos.WipeMethod{"", talos.WipeFast, talos.WipeZeroes} {
 			inDataLab(t, string(until)+" "+string(method), func(t *testing.T, d *dataLab) {
 				c, r := d.start(), d.wiping(method, until)
@@ -150,10 +152,10 @@ func TestI16TheDigestHasTheDataDisksAndTheMethod(t *testing.T) {
 	inDataLab(t, "of one node", func(t *testing.T, d *dataLab) {
 		c, digests := d.start(), map[string]bool{}
 		for _, method := range []talos.WipeMethod{"", talos.WipeFast, talos.WipeFast, talos.WipeZeroes} {
-			digests[d.planned(c, d.wiping(method, UntilConfigured)).Digest()] = true
+			digests[d.planned(c, d.wiping(method, api.UntilConfigured)).Digest()] = true
 		}
 		d.replaceFirst()
-		if digests[d.planned(c, d.wiping(talos.WipeZeroes, UntilConfigured)).Digest()] = true; len(digests) != 4 {
+		if digests[d.planned(c, d.wiping(talos.WipeZeroes, api.UntilConfigured)).Digest()] = true; len(digests) != 4 {
 			t.Errorf("%d digests for 4 different plans", len(digests))
 		}
 	})
@@ -176,9 +178,9 @@ func TestI12ANodeWhoseDataDisksCannotBeWipedIsNotTouched(t *testing.T) {
 		},
 	} {
 		inDataLab(t, name, func(t *testing.T, d *dataLab) {
-			c, r := d.start(), d.wiping(talos.WipeFast, UntilConfigured)
+			c, r := d.start(), d.wiping(talos.WipeFast, api.UntilConfigured)
 			tt.arrange(d, c, &r)
-			if record := d.carryOut(c, r, Held); Cause(record.Cause) != CauseVolumes || !strings.Contains(record.Hint, tt.hint) {
+			if record := d.carryOut(c, r, lifecycle.Held); api.Cause(record.Cause) != api.CauseVolumes || !strings.Contains(record.Hint, tt.hint) {
 				t.Errorf("%s: %s; %s; want the hint %q", record.Cause, record.Error, record.Hint, tt.hint)
 			}
 			if done := d.deeds("", didArm, didOff, didWipeData); len(done) > 0 {
@@ -190,11 +192,11 @@ func TestI12ANodeWhoseDataDisksCannotBeWipedIsNotTouched(t *testing.T) {
 
 func TestI14ADataDiskThatHasChangedIsKeptUntilANewPlanNamesIt(t *testing.T) {
 	t.Parallel()
-	for _, until := range []Goal{UntilMaintenance, UntilConfigured} {
+	for _, until := range []api.Goal{api.UntilMaintenance, api.UntilConfigured} {
 		inDataLab(t, string(until), func(t *testing.T, d *dataLab) {
 			c, r := d.start(), d.wiping(talos.WipeFast, until)
 			d.at("powering off", func() { d.change(func() { d.of.fill(d.first) }) })
-			if record := d.carryOut(c, r, Held); !strings.HasSuffix(record.Hint, "--reinstall node-2 --until "+string(until)+" --wipe-data-disks=fast") {
+			if record := d.carryOut(c, r, lifecycle.Held); !strings.HasSuffix(record.Hint, "--reinstall node-2 --until "+string(until)+" --wipe-data-disks=fast") {
 				t.Errorf("the hint has lost the flag: %s", record.Hint)
 			}
 			d.wantWiped("")
@@ -209,7 +211,7 @@ func TestI14ADataDiskThatHasChangedIsKeptUntilANewPlanNamesIt(t *testing.T) {
 
 func TestI8AnInterruptedWipeOfDataDisksIsFinished(t *testing.T) {
 	t.Parallel()
-	for _, until := range []Goal{UntilMaintenance, UntilConfigured} {
+	for _, until := range []api.Goal{api.UntilMaintenance, api.UntilConfigured} {
 		for _, at := range []string{"powering off", "wiping its system disk", "Talos " + inventoryVersion + " is up", "wiping /dev/", "wiped /dev/"} {
 			inDataLab(t, "by a daemon until "+string(until)+" at "+at, func(_ *testing.T, d *dataLab) {
 				c := d.killedAt(at, d.wiping(talos.WipeZeroes, until))
@@ -230,12 +232,12 @@ func TestI15DataDisksAreNeverWipedOnceTheConfigMayBeSent(t *testing.T) {
 	t.Parallel()
 	for _, byDaemon := range []bool{true, false} {
 		inDataLab(t, map[bool]string{true: "by a daemon", false: "by the same command"}[byDaemon], func(t *testing.T, d *dataLab) {
-			r := d.wiping(talos.WipeFast, UntilConfigured)
+			r := d.wiping(talos.WipeFast, api.UntilConfigured)
 			c := d.killedAt("machine config passed the dry run", r)
 			if byDaemon {
-				r = d.continuing(c, UntilConfigured)
+				r = d.continuing(c, api.UntilConfigured)
 			}
-			d.carryOut(c, r, Configured)
+			d.carryOut(c, r, lifecycle.Configured)
 			if wipes := d.deeds("", didWipeData); len(wipes) != 3 {
 				t.Errorf("%d wipes of 3 disks", len(wipes))
 			}
@@ -251,9 +253,9 @@ func TestI15OnlyTheApprovedRunContinuesAWipeOfDataDisks(t *testing.T) {
 		"an automatic run":    func(r *Request) { r.Automatic = true },
 		"its continuation":    func(r *Request) { r.Automatic, r.Continued = true, true },
 	} {
-		for at, want := range map[string]State{"wiping its system disk": Configured, "wiping /dev/": Held} {
+		for at, want := range map[string]lifecycle.State{"wiping its system disk": lifecycle.Configured, "wiping /dev/": lifecycle.Held} {
 			inDataLab(t, name+" at "+at, func(t *testing.T, d *dataLab) {
-				r := d.wiping(talos.WipeFast, UntilConfigured)
+				r := d.wiping(talos.WipeFast, api.UntilConfigured)
 				c := d.killedAt(at, r)
 				before := len(d.deeds("", didWipeData))
 				change(&r)
@@ -261,7 +263,7 @@ func TestI15OnlyTheApprovedRunContinuesAWipeOfDataDisks(t *testing.T) {
 					t.Errorf("the plan does not say how to finish the wipe: %+v", p)
 				}
 				d.carryOut(c, r, want)
-				d.carryOut(c, d.wiping("", UntilMaintenance), Maintenance)
+				d.carryOut(c, d.wiping("", api.UntilMaintenance), lifecycle.Maintenance)
 				if after := len(d.deeds("", didWipeData)); after != before {
 					t.Errorf("%d more disks were wiped", after-before)
 				}
@@ -273,7 +275,7 @@ func TestI15OnlyTheApprovedRunContinuesAWipeOfDataDisks(t *testing.T) {
 func TestI15ABackupHasNoPermissionToWipeDataDisks(t *testing.T) {
 	t.Parallel()
 	inDataLab(t, "made in maintenance", func(t *testing.T, d *dataLab) {
-		d.killedAt("Talos "+inventoryVersion+" is up", d.wiping(talos.WipeFast, UntilConfigured))
+		d.killedAt("Talos "+inventoryVersion+" is up", d.wiping(talos.WipeFast, api.UntilConfigured))
 		var backup bytes.Buffer
 		if err := d.state.Backup(&backup); err != nil {
 			t.Fatal(err)
@@ -286,7 +288,7 @@ func TestI15ABackupHasNoPermissionToWipeDataDisks(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := d.start()
-		d.carryOut(c, d.continuing(c, UntilConfigured), Configured)
+		d.carryOut(c, d.continuing(c, api.UntilConfigured), lifecycle.Configured)
 		d.wantWiped("")
 	})
 }
@@ -294,12 +296,12 @@ func TestI15ABackupHasNoPermissionToWipeDataDisks(t *testing.T) {
 func TestI15AnInterruptedWipeOfDataDisksSparesALaterInstallation(t *testing.T) {
 	t.Parallel()
 	inDataLab(t, "by hand", func(t *testing.T, d *dataLab) {
-		c := d.killedAt("Talos "+inventoryVersion+" is up", d.wiping(talos.WipeFast, UntilConfigured))
+		c := d.killedAt("Talos "+inventoryVersion+" is up", d.wiping(talos.WipeFast, api.UntilConfigured))
 		d.change(func() {
 			d.of.install(installation{cluster: "a", hostname: "node-2", address: d.of.address, version: inventoryVersion})
 			d.w.runInstallation(d.of, "")
 		})
-		if p := d.planned(c, d.continuing(c, UntilConfigured)).Nodes[0]; p.Action != ActionSkip || p.DataWipe != nil {
+		if p := d.planned(c, d.continuing(c, api.UntilConfigured)).Nodes[0]; p.Action != api.ActionSkip || p.DataWipe != nil {
 			t.Errorf("%s (%s) with %v; want a skip", p.Action, p.Reason, p.DataWipe)
 		}
 	})
@@ -308,14 +310,14 @@ func TestI15AnInterruptedWipeOfDataDisksSparesALaterInstallation(t *testing.T) {
 func TestI18DataDisksAreOnlyWipedWithinTheStoredApproval(t *testing.T) {
 	t.Parallel()
 	inDataLab(t, "another disk in the record", func(t *testing.T, d *dataLab) {
-		c := d.killedAt("Talos "+inventoryVersion+" is up", d.wiping(talos.WipeFast, UntilConfigured))
+		c := d.killedAt("Talos "+inventoryVersion+" is up", d.wiping(talos.WipeFast, api.UntilConfigured))
 		other, record := d.of.addDataDisk(), d.record(dataNode)
 		other.format = ""
 		record.DataWipe.Disks[1].Serial = other.serial
 		if err := d.state.Record(record, store.Event{Cluster: "a", Node: "node-2", Time: time.Now()}); err != nil {
 			t.Fatal(err)
 		}
-		d.carryOut(c, d.continuing(c, UntilConfigured), Held)
+		d.carryOut(c, d.continuing(c, api.UntilConfigured), lifecycle.Held)
 		d.wantWiped("")
 	})
 }
@@ -326,9 +328,9 @@ func TestZeroesHoldUpNoNodeThatMayBeAwayAtTheSameTime(t *testing.T) {
 		d.limit.Count = 2
 		d.w.machines[2].installDisk = secondDisk
 		r, began := d.reinstall(1, 2), time.Now()
-		r.WipeDataDisks, r.Until = talos.WipeZeroes, UntilConfigured
-		slow := d.carryOut(d.start(), r, Configured)
-		if other := d.record("a/node-3"); State(other.State) != Configured || other.Since.Sub(began) > time.Hour || slow.Since.Sub(began) < d.w.zeroesTake {
+		r.WipeDataDisks, r.Until = talos.WipeZeroes, api.UntilConfigured
+		slow := d.carryOut(d.start(), r, lifecycle.Configured)
+		if other := d.record("a/node-3"); lifecycle.State(other.State) != lifecycle.Configured || other.Since.Sub(began) > time.Hour || slow.Since.Sub(began) < d.w.zeroesTake {
 			t.Errorf("the other node is %s after %s, and this one took %s", other.State, other.Since.Sub(began), slow.Since.Sub(began))
 		}
 	})

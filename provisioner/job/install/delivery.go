@@ -10,6 +10,8 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )
@@ -39,20 +41,20 @@ func ParseDelivery(text string) (Delivery, error) {
 
 // fetchesConfig reports whether the node fetches its config by URL. A virtual medium and a signed
 // image take no argument with the URL.
-func (env *environment) fetchesConfig(n inventory.Node, goal Goal) bool {
+func (env *environment) fetchesConfig(n inventory.Node, goal api.Goal) bool {
 	return env.opts.Delivery == DeliverByURL && goal.Installs() && takesArguments(n)
 }
 
 // checkDelivery returns a failure if the node could not fetch its config safely. Its arguments must
 // not name another config, and its address must be known.
-func (pl *planner) checkDelivery(n inventory.Node, goal Goal, args string) *Failure {
+func (pl *planner) checkDelivery(n inventory.Node, goal api.Goal, args string) *Failure {
 	switch {
 	case !pl.env.fetchesConfig(n, goal):
 		return nil
 	case strings.Contains(" "+args, " "+httpboot.ConfigArg):
-		return failed(CauseArguments, "kernelArgs contain %s, and talos.delivery: url adds it too: remove one of them", httpboot.ConfigArg)
+		return failed(api.CauseArguments, "kernelArgs contain %s, and talos.delivery: url adds it too: remove one of them", httpboot.ConfigArg)
 	case n.IP == "" && pl.env.opts.Leases == nil:
-		return failed(CauseArguments, "with talos.delivery: url, only the node's own address gets the machine config. This address is unknown, because the node has no ip in the inventory and another DHCP server gives it one: set ip, or use talos.delivery: api")
+		return failed(api.CauseArguments, "with talos.delivery: url, only the node's own address gets the machine config. This address is unknown, because the node has no ip in the inventory and another DHCP server gives it one: set ip, or use talos.delivery: api")
 	}
 	return nil
 }
@@ -108,13 +110,13 @@ func (nb *networkBoot) followConfig() transition {
 	if !nb.node.trace.observed().fetched {
 		return transition{}
 	}
-	return transition{State: Configured, Message: "fetched its machine config and is installing"}
+	return transition{State: lifecycle.Configured, Message: "fetched its machine config and is installing"}
 }
 
 // mayHaveFetched returns the transition of a node that may have its config. From now on the node is
 // expected to install itself, and is not booted again (I2).
 func (nb *networkBoot) mayHaveFetched() transition {
-	return transition{State: Configured, Step: stepUnsure, Message: "received all or part of its machine config and is probably installing"}
+	return transition{State: lifecycle.Configured, Step: stepUnsure, Message: "received all or part of its machine config and is probably installing"}
 }
 
 // runsFetchedConfig reports whether the configured Talos at host is this node with the config that

@@ -8,12 +8,14 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )
 
 // fetching is like inLife, with delivery by URL. It also returns the token of node-1.
-func fetching(t *testing.T, s *site, state State, at step) (*Controller, *pipeline, string) {
+func fetching(t *testing.T, s *site, state lifecycle.State, at step) (*Controller, *pipeline, string) {
 	t.Helper()
 	c, n, _ := inLife(t, s, state, at)
 	c.env.opts.Delivery = DeliverByURL
@@ -27,22 +29,22 @@ var home, stranger = netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.
 func TestI3AConfigIsHandedToItsArmedNodeAlone(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		state  State
+		state  lifecycle.State
 		step   step
 		token  string // empty means the token of the node
 		source netip.Addr
 		want   bool
 	}{
-		"armed":                        {Booting, stepNone, "", home, true},
-		"faster than its BMC":          {Armed, stepPoweringOn, "", home, true},
-		"another token":                {Booting, stepNone, "other", home, false},
-		"a stranger with its token":    {Booting, stepNone, "", stranger, false},
-		"from nowhere":                 {Booting, stepNone, "", netip.Addr{}, false},
-		"not powered on yet":           {Armed, stepOff, "", home, false},
-		"in maintenance already":       {Maintenance, stepNone, "", home, false},
-		"configured":                   {Configured, stepNone, "", home, false},
-		"given up":                     {Failed, stepNone, "", home, false},
-		"a node that was not prepared": {Pending, stepNone, "", home, false},
+		"armed":                        {lifecycle.Booting, stepNone, "", home, true},
+		"faster than its BMC":          {lifecycle.Armed, stepPoweringOn, "", home, true},
+		"another token":                {lifecycle.Booting, stepNone, "other", home, false},
+		"a stranger with its token":    {lifecycle.Booting, stepNone, "", stranger, false},
+		"from nowhere":                 {lifecycle.Booting, stepNone, "", netip.Addr{}, false},
+		"not powered on yet":           {lifecycle.Armed, stepOff, "", home, false},
+		"in maintenance already":       {lifecycle.Maintenance, stepNone, "", home, false},
+		"configured":                   {lifecycle.Configured, stepNone, "", home, false},
+		"given up":                     {lifecycle.Failed, stepNone, "", home, false},
+		"a node that was not prepared": {lifecycle.Pending, stepNone, "", home, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -82,7 +84,7 @@ func TestI3AConfigGoesToTheNodesOwnAddressWhoeverAskedForItsScript(t *testing.T)
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, n, token := fetching(t, &site{}, Booting, stepNone)
+			c, n, token := fetching(t, &site{}, lifecycle.Booting, stepNone)
 			n.IP, n.record.Facts, c.env.opts.Leases = tt.ip, board1, tt.leases
 			answer := c.Direct(t.Context(), httpboot.Request{Facts: board1, Arch: "amd64", Platform: "efi", Source: tt.source})
 			if answer.ConfigToken != token {
@@ -98,7 +100,7 @@ func TestI3AConfigGoesToTheNodesOwnAddressWhoeverAskedForItsScript(t *testing.T)
 // A node that cannot get its config is refused before its power is touched (I12).
 func TestI12ANodeWhoseAddressNobodyKnowsIsNotBootedToFetchItsConfig(t *testing.T) {
 	t.Parallel()
-	c, n, _ := fetching(t, &site{}, Pending, stepNone)
+	c, n, _ := fetching(t, &site{}, lifecycle.Pending, stepNone)
 	given := func() map[string][]netip.Addr { return nil }
 	for _, tt := range []struct {
 		what, ip string
@@ -110,7 +112,7 @@ func TestI12ANodeWhoseAddressNobodyKnowsIsNotBootedToFetchItsConfig(t *testing.T
 		{"neither", "", nil, true},
 	} {
 		n.IP, c.env.opts.Leases = tt.ip, tt.leases
-		if f := c.planner.checkDelivery(n.Node, UntilReady, ""); (f != nil) != tt.refused || f != nil && !strings.Contains(f.Error(), "set ip") {
+		if f := c.planner.checkDelivery(n.Node, api.UntilReady, ""); (f != nil) != tt.refused || f != nil && !strings.Contains(f.Error(), "set ip") {
 			t.Errorf("with %s: %v, refused: want %t", tt.what, f, tt.refused)
 		}
 	}
@@ -118,7 +120,7 @@ func TestI12ANodeWhoseAddressNobodyKnowsIsNotBootedToFetchItsConfig(t *testing.T
 
 func TestATokenIsUsedUpByAWholeDownloadAndGivenBackByABrokenOne(t *testing.T) {
 	t.Parallel()
-	c, n, token := fetching(t, &site{}, Booting, stepNone)
+	c, n, token := fetching(t, &site{}, lifecycle.Booting, stepNone)
 	first, ok := c.HandOut(token, home)
 	if _, meanwhile := c.HandOut(token, home); !ok || meanwhile {
 		t.Fatalf("first: %t, a second at the same time: %t; want only the first", ok, meanwhile)
@@ -140,7 +142,7 @@ func TestATokenIsUsedUpByAWholeDownloadAndGivenBackByABrokenOne(t *testing.T) {
 // Each power cycle makes a new token, because the old one was for the previous kernel.
 func TestEachBootHasATokenOfItsOwn(t *testing.T) {
 	t.Parallel()
-	c, n, token := fetching(t, &site{}, Booting, stepNone)
+	c, n, token := fetching(t, &site{}, lifecycle.Booting, stepNone)
 	n.renewToken()
 	if _, ok := c.HandOut(token, home); ok || n.trace.currentToken() == token || len(token) < 26 {
 		t.Errorf("the token of an earlier boot is good: %t; it has %d characters", ok, len(token))
@@ -149,7 +151,7 @@ func TestEachBootHasATokenOfItsOwn(t *testing.T) {
 
 func TestARequestForAConfigFromAnotherAddressIsTold(t *testing.T) {
 	t.Parallel()
-	c, n, token := fetching(t, &site{}, Booting, stepNone)
+	c, n, token := fetching(t, &site{}, lifecycle.Booting, stepNone)
 	c.HandOut(token, stranger)
 	if told := n.networkBoot.followProblem().Message; !strings.Contains(told, stranger.String()) || strings.Contains(told, token) {
 		t.Errorf("told: %q; want the address and no token", told)
@@ -161,14 +163,14 @@ func TestARequestForAConfigFromAnotherAddressIsTold(t *testing.T) {
 func TestI2ANodeThatMayHaveFetchedItsConfigIsNotBootedAnew(t *testing.T) {
 	t.Parallel()
 	s := &site{answers: map[string]talos.Observation{}, running: map[string]talos.Running{}}
-	c, n, token := fetching(t, s, Booting, step(stageInitramfs))
+	c, n, token := fetching(t, s, lifecycle.Booting, step(stageInitramfs))
 	n.trace.seen.stage = stageInitramfs
-	if next, err := n.networkBoot.bootFailed(); err == nil && next.State != Pending {
+	if next, err := n.networkBoot.bootFailed(); err == nil && next.State != lifecycle.Pending {
 		t.Errorf("a node that was handed nothing goes to %s", next.State)
 	}
 	handout, _ := c.HandOut(token, home)
 	handout.Done(false)
-	if next, err := n.networkBoot.bootFailed(); err != nil || next.State != Configured || next.Step != stepUnsure {
+	if next, err := n.networkBoot.bootFailed(); err != nil || next.State != lifecycle.Configured || next.Step != stepUnsure {
 		t.Errorf("when its time is up: %+v, %v; want Configured, unsure", next, err)
 	}
 	s.answers["10.0.0.1"] = talos.Observation{State: talos.Configured}
@@ -177,7 +179,7 @@ func TestI2ANodeThatMayHaveFetchedItsConfigIsNotBootedAnew(t *testing.T) {
 		t.Errorf("a Talos of another cluster answers: %+v, %v; want it to boot its disk", next, err)
 	}
 	s.running["10.0.0.1"] = etcdOf(board1, true)
-	if next, err := n.networkBoot.probe(t.Context()); err != nil || next.State != Configured {
+	if next, err := n.networkBoot.probe(t.Context()); err != nil || next.State != lifecycle.Configured {
 		t.Errorf("it answers with the cluster's certificate: %+v, %v; want Configured", next, err)
 	}
 }
@@ -198,14 +200,14 @@ func TestI14ANodeThatRebootsWhileItIsAskedIsNotTakenForAnOldInstallation(t *test
 				answers: map[string]talos.Observation{"10.0.0.1": {State: talos.Configured}},
 				running: map[string]talos.Running{"10.0.0.1": running},
 			}
-			c, n, token := fetching(t, s, Booting, step(stageInitramfs))
+			c, n, token := fetching(t, s, lifecycle.Booting, step(stageInitramfs))
 			n.trace.seen.stage = stageInitramfs
 			handout, _ := c.HandOut(token, home)
 			handout.Done(true)
 			if next, err := n.networkBoot.probe(t.Context()); err != nil || next.State != "" {
 				t.Errorf("%+v, %v; want it to wait", next, err)
 			}
-			if next := n.networkBoot.followConfig(); next.State != Configured {
+			if next := n.networkBoot.followConfig(); next.State != lifecycle.Configured {
 				t.Errorf("it goes on to %q, want Configured", next.State)
 			}
 		})
@@ -230,10 +232,10 @@ func TestI8AResumedNodeThatAnswersWithItsClustersCertificateHasFetchedItsConfig(
 				answers: map[string]talos.Observation{"10.0.0.1": {State: talos.Configured}},
 				running: map[string]talos.Running{"10.0.0.1": etcdOf(tt.there, true)},
 			}
-			_, n, _ := fetching(t, s, Booting, step(stageInitramfs))
+			_, n, _ := fetching(t, s, lifecycle.Booting, step(stageInitramfs))
 			n.trace.seen.stage, n.resumed = stageInitramfs, tt.resumed
 			next, err := n.networkBoot.probe(t.Context())
-			if err != nil || tt.fetched != (next.State == Configured) || tt.fetched == (next.Step == step(stageLeaving)) {
+			if err != nil || tt.fetched != (next.State == lifecycle.Configured) || tt.fetched == (next.Step == step(stageLeaving)) {
 				t.Errorf("%+v, %v; want it to have fetched its config: %t", next, err, tt.fetched)
 			}
 		})
@@ -242,7 +244,7 @@ func TestI8AResumedNodeThatAnswersWithItsClustersCertificateHasFetchedItsConfig(
 
 func TestOnlyNodesThatTakeArgumentsFetchTheirConfig(t *testing.T) {
 	t.Parallel()
-	c, _, _ := fetching(t, &site{}, Booting, stepNone)
+	c, _, _ := fetching(t, &site{}, lifecycle.Booting, stepNone)
 	medium := inventory.Node{}
 	medium.BMC.Boot = "virtual-media"
 	http := inventory.Node{}
@@ -250,14 +252,14 @@ func TestOnlyNodesThatTakeArgumentsFetchTheirConfig(t *testing.T) {
 	for _, tt := range []struct {
 		what string
 		node inventory.Node
-		goal Goal
+		goal api.Goal
 		want bool
 	}{
-		{"PXE", inventory.Node{}, UntilReady, true},
-		{"UEFI HTTP boot", http, UntilReady, true},
-		{"only to maintenance", inventory.Node{}, UntilMaintenance, false},
-		{"virtual media", medium, UntilReady, false},
-		{"Secure Boot", inventory.Node{SecureBoot: true}, UntilReady, false},
+		{"PXE", inventory.Node{}, api.UntilReady, true},
+		{"UEFI HTTP boot", http, api.UntilReady, true},
+		{"only to maintenance", inventory.Node{}, api.UntilMaintenance, false},
+		{"virtual media", medium, api.UntilReady, false},
+		{"Secure Boot", inventory.Node{SecureBoot: true}, api.UntilReady, false},
 	} {
 		if got := c.env.fetchesConfig(tt.node, tt.goal); got != tt.want {
 			t.Errorf("%s: %t, want %t", tt.what, got, tt.want)

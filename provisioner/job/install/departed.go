@@ -9,6 +9,8 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -40,12 +42,12 @@ func Departed(s *store.Store, r store.Run, nodes []inventory.Node) (departed []s
 		open[id] = listed[id]
 	}
 	for _, record := range records {
-		id, goal := recordID(record), Goal(cmp.Or(record.Goal, r.Until, string(UntilReady)))
+		id, goal := recordID(record), api.Goal(cmp.Or(record.Goal, r.Until, string(api.UntilReady)))
 		switch {
 		case record.Run != r.ID:
 		case listed[id] || present[record.Machine]:
 			open[id] = !Ended(record, goal)
-		case State(record.State).GivenUp() || !goal.reached(State(record.State)):
+		case lifecycle.State(record.State).GivenUp() || !goal.Reached(lifecycle.State(record.State)):
 			departed = append(departed, record)
 		}
 	}
@@ -69,7 +71,7 @@ func DepartedFailures(s *store.Store, nodes []inventory.Node) ([]store.Node, err
 		listed[n.ID()] = true
 	}
 
-	failures := slices.DeleteFunc(records, func(r store.Node) bool { return listed[recordID(r)] || !State(r.State).GivenUp() })
+	failures := slices.DeleteFunc(records, func(r store.Node) bool { return listed[recordID(r)] || !lifecycle.State(r.State).GivenUp() })
 	if len(failures) == 0 {
 		return nil, nil
 	}
@@ -171,7 +173,7 @@ func (c *Controller) forget(departed []store.Node) error {
 			m.Left = &record
 		}
 		event := store.Event{
-			Time: time.Now().UTC(), Run: record.Run, Cluster: record.Cluster, Node: record.Name, State: string(Pending), Previous: record.State,
+			Time: time.Now().UTC(), Run: record.Run, Cluster: record.Cluster, Node: record.Name, State: string(lifecycle.Pending), Previous: record.State,
 			Message: "removed from the inventory, so it is no longer part of its run",
 		}
 		if err := c.env.opts.Store.Forget(record.Cluster, record.Name, event, m); err != nil {

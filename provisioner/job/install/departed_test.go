@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -45,7 +46,7 @@ func TestAStoppedRunEndsWhenItsNodesHaveLeftTheInventory(t *testing.T) {
 				l := newLab(t, 1, one, two)
 				defer l.close()
 				l.onEvent = func(e store.Event) {
-					if State(e.State) == PowerCycled && e.Node == one.Name {
+					if lifecycle.State(e.State) == lifecycle.PowerCycled && e.Node == one.Name {
 						l.kill()
 					}
 				}

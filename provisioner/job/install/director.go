@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )
 
@@ -75,7 +76,7 @@ func (d *director) interrupted(id string, r httpboot.Request) bool {
 	}
 	cluster, name, _ := strings.Cut(id, "/")
 	record, found, err := d.env.opts.Store.Node(cluster, name)
-	booting := State(record.State).InFlight() || State(record.State) == Armed && step(record.Step) == stepPoweringOn || awaitsCaller(record)
+	booting := lifecycle.State(record.State).InFlight() || lifecycle.State(record.State) == lifecycle.Armed && step(record.Step) == stepPoweringOn || awaitsCaller(record)
 	if err != nil || !found || !booting || leavesNetwork(record) {
 		return false
 	}
@@ -100,9 +101,9 @@ func (n *node) direct(r httpboot.Request) httpboot.Answer {
 	case awaitsCaller(record):
 		n.trace.noteCaller(r)
 		return httpboot.Answer{Kind: httpboot.Wait, Node: id, Reason: "it is being checked again before it gets its install script"}
-	case settled(State(record.State)):
+	case settled(lifecycle.State(record.State)):
 		if !r.Head {
-			n.trace.noteReturn(State(record.State), r.Source)
+			n.trace.noteReturn(lifecycle.State(record.State), r.Source)
 		}
 		return local(id, "it is "+record.State)
 	default:
@@ -149,7 +150,7 @@ func (n *node) direct(r httpboot.Request) httpboot.Answer {
 // machine can be faster than the answer of its BMC.
 func (n *node) armed() bool {
 	record := n.snapshot()
-	return State(record.State).InFlight() || (State(record.State) == Armed && step(record.Step) == stepPoweringOn)
+	return lifecycle.State(record.State).InFlight() || (lifecycle.State(record.State) == lifecycle.Armed && step(record.Step) == stepPoweringOn)
 }
 
 // noteConflict notes for all armed nodes of a conflict why a machine got no install script. It may

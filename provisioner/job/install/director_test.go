@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/pxe/dhcp"
@@ -26,7 +27,7 @@ var (
 
 // atWork returns a controller in the middle of a run over node-1 and node-2, whose BMCs were asked.
 // node-3 is known only by its inventory file.
-func atWork(t *testing.T, state State, at step) *Controller {
+func atWork(t *testing.T, state lifecycle.State, at step) *Controller {
 	t.Helper()
 	nodes := []inventory.Node{
 		{Name: "node-1", Cluster: "a", IP: "10.0.0.1", Interface: "eth0", Arch: "amd64", TalosVersion: "v1.13.9", SchematicID: "s"},
@@ -64,22 +65,22 @@ func ask(facts identity.Facts) httpboot.Request {
 func TestI3OnlyAnArmedNodeGetsAnInstall(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		state State
+		state lifecycle.State
 		step  step
 		want  httpboot.Kind
 	}{
-		"pending":                 {Pending, stepNone, httpboot.Wait},
-		"identified":              {Identified, stepNone, httpboot.Wait},
-		"armed, not yet off":      {Armed, stepNone, httpboot.Wait},
-		"powering off":            {Armed, stepPoweringOff, httpboot.Wait},
-		"off":                     {Armed, stepOff, httpboot.Wait},
-		"faster than its BMC":     {Armed, stepPoweringOn, httpboot.Install},
-		"power cycled":            {PowerCycled, stepNone, httpboot.Install},
-		"booting, asks again":     {Booting, step(stageScript), httpboot.Install},
-		"confirmed":               {Maintenance, stepNone, httpboot.LocalBoot},
-		"failed":                  {Failed, stepNone, httpboot.LocalBoot},
-		"held":                    {Held, stepNone, httpboot.LocalBoot},
-		"a state nobody knows of": {State("?"), stepNone, httpboot.Wait},
+		"pending":                 {lifecycle.Pending, stepNone, httpboot.Wait},
+		"identified":              {lifecycle.Identified, stepNone, httpboot.Wait},
+		"armed, not yet off":      {lifecycle.Armed, stepNone, httpboot.Wait},
+		"powering off":            {lifecycle.Armed, stepPoweringOff, httpboot.Wait},
+		"off":                     {lifecycle.Armed, stepOff, httpboot.Wait},
+		"faster than its BMC":     {lifecycle.Armed, stepPoweringOn, httpboot.Install},
+		"power cycled":            {lifecycle.PowerCycled, stepNone, httpboot.Install},
+		"booting, asks again":     {lifecycle.Booting, step(stageScript), httpboot.Install},
+		"confirmed":               {lifecycle.Maintenance, stepNone, httpboot.LocalBoot},
+		"failed":                  {lifecycle.Failed, stepNone, httpboot.LocalBoot},
+		"held":                    {lifecycle.Held, stepNone, httpboot.LocalBoot},
+		"a state nobody knows of": {lifecycle.State("?"), stepNone, httpboot.Wait},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -114,7 +115,7 @@ func TestI3EverythingElseBootsItsOwnDisk(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			answer := atWork(t, PowerCycled, stepNone).Direct(t.Context(), tc.request)
+			answer := atWork(t, lifecycle.PowerCycled, stepNone).Direct(t.Context(), tc.request)
 			if answer.Kind != httpboot.LocalBoot || !strings.Contains(answer.Reason, tc.reason) || answer.Args != "" {
 				t.Errorf("got %+v, want a local boot because of %q", answer, tc.reason)
 			}
@@ -136,7 +137,7 @@ func TestANodeIsSentToItsDiskInItsOwnWay(t *testing.T) {
 	if a := c.Direct(t.Context(), ask(board3)); a.Kind != httpboot.LocalBoot || a.LocalBoot != "sanboot" {
 		t.Errorf("without a run: %+v", a)
 	}
-	c.env.active.nodes["a/node-3"] = &node{Node: nodes[0], env: c.env, record: store.Node{State: string(Maintenance)}}
+	c.env.active.nodes["a/node-3"] = &node{Node: nodes[0], env: c.env, record: store.Node{State: string(lifecycle.Maintenance)}}
 	if a := c.Direct(t.Context(), ask(board3)); a.Kind != httpboot.LocalBoot || a.LocalBoot != "sanboot" {
 		t.Errorf("after its run: %+v", a)
 	}
@@ -145,7 +146,7 @@ func TestANodeIsSentToItsDiskInItsOwnWay(t *testing.T) {
 // A HEAD request does not come from a booting machine (I4).
 func TestI4AHeadRequestIsNoBoot(t *testing.T) {
 	t.Parallel()
-	c := atWork(t, PowerCycled, stepNone)
+	c := atWork(t, lifecycle.PowerCycled, stepNone)
 	head := ask(board1)
 	head.Head = true
 	if a := c.Direct(t.Context(), head); a.Kind != httpboot.Install {
@@ -186,7 +187,7 @@ func TestI5WhatConfirmsANode(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := atWork(t, Booting, stepNone)
+			c := atWork(t, lifecycle.Booting, stepNone)
 			miss := c.env.confirm(c.env.active.nodes["a/node-1"].Node, tc.observed)
 			if (tc.miss == "") != (miss == "") || !strings.Contains(miss, tc.miss) {
 				t.Errorf("got %q, want %q in it (empty: confirmed)", miss, tc.miss)
@@ -198,7 +199,7 @@ func TestI5WhatConfirmsANode(t *testing.T) {
 // I4: The node's own requests move its boot stage forward, in any order, and never back.
 func TestI4RequestsOfTheNodeTellItsBootStage(t *testing.T) {
 	t.Parallel()
-	c := atWork(t, PowerCycled, stepNone)
+	c := atWork(t, lifecycle.PowerCycled, stepNone)
 	n, source := c.env.active.nodes["a/node-1"], netip.MustParseAddr("10.0.0.77")
 	file := func(name string, sent int64) httpboot.Transfer {
 		return httpboot.Transfer{Source: source, Name: name, Method: "GET", Bytes: sent, Size: 100}
@@ -232,23 +233,23 @@ func TestI4RequestsOfTheNodeTellItsBootStage(t *testing.T) {
 func TestAMachineWhoseRunWasCutShortWaitsForIt(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		state State
+		state lifecycle.State
 		at    step
 		stop  bool
 		run   string
 		waits int
 		want  httpboot.Kind
 	}{
-		"it booted":                       {Booting, stepNone, false, "r1", 0, httpboot.Wait},
-		"it was power cycled":             {PowerCycled, stepNone, false, "r1", 3, httpboot.Wait},
-		"it was being powered on":         {Armed, stepPoweringOn, false, "r1", 0, httpboot.Wait},
-		"it was not touched yet":          {Identified, stepNone, false, "r1", 0, httpboot.LocalBoot},
-		"it was off":                      {Armed, stepOff, false, "r1", 0, httpboot.LocalBoot},
-		"it was confirmed":                {Maintenance, stepNone, false, "r1", 0, httpboot.LocalBoot},
-		"the run was stopped":             {Booting, stepNone, true, "r1", 0, httpboot.LocalBoot},
-		"it is of an older run":           {Booting, stepNone, false, "r0", 0, httpboot.LocalBoot},
-		"it has waited for two minutes":   {Booting, stepNone, false, "r1", interruptedWaits, httpboot.LocalBoot},
-		"it failed in the unfinished run": {Failed, stepNone, false, "r1", 0, httpboot.LocalBoot},
+		"it booted":                       {lifecycle.Booting, stepNone, false, "r1", 0, httpboot.Wait},
+		"it was power cycled":             {lifecycle.PowerCycled, stepNone, false, "r1", 3, httpboot.Wait},
+		"it was being powered on":         {lifecycle.Armed, stepPoweringOn, false, "r1", 0, httpboot.Wait},
+		"it was not touched yet":          {lifecycle.Identified, stepNone, false, "r1", 0, httpboot.LocalBoot},
+		"it was off":                      {lifecycle.Armed, stepOff, false, "r1", 0, httpboot.LocalBoot},
+		"it was confirmed":                {lifecycle.Maintenance, stepNone, false, "r1", 0, httpboot.LocalBoot},
+		"the run was stopped":             {lifecycle.Booting, stepNone, true, "r1", 0, httpboot.LocalBoot},
+		"it is of an older run":           {lifecycle.Booting, stepNone, false, "r0", 0, httpboot.LocalBoot},
+		"it has waited for two minutes":   {lifecycle.Booting, stepNone, false, "r1", interruptedWaits, httpboot.LocalBoot},
+		"it failed in the unfinished run": {lifecycle.Failed, stepNone, false, "r1", 0, httpboot.LocalBoot},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -267,7 +268,7 @@ func TestAMachineWhoseRunWasCutShortWaitsForIt(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			c := atWork(t, Pending, stepNone)
+			c := atWork(t, lifecycle.Pending, stepNone)
 			c.env.opts.Store = state
 			clear(c.env.active.nodes)
 			request := ask(board2)

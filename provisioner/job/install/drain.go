@@ -9,8 +9,9 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
@@ -65,7 +66,7 @@ func (sg *serviceGuards) survey(ctx context.Context, m *observation.Machine) (g 
 	short, err := workloadGuard{n}.findShortages(ctx, g, cluster)
 	s.Findings = append(s.Findings, short...)
 	if now := guard.NewStorage(cluster, g.Custom.ListChecks()).Read(ctx).Without(n.run.approval().Degraded); len(now.Faults) > 0 {
-		s.Findings = append(s.Findings, rollout.Find(rollout.CodeStorageDegraded, "", "%s", now.DescribeFaults()))
+		s.Findings = append(s.Findings, finding.Find(finding.CodeStorageDegraded, "", "%s", now.DescribeFaults()))
 		s.Missing = now.CountMissing()
 	}
 	return g, cluster, s, err
@@ -102,10 +103,10 @@ func (idn *identification) drain(ctx context.Context, m *observation.Machine) er
 		return err
 	}
 	if errors.Is(err, errHeldInDrain) {
-		return held(CauseHeld, "it was not wiped: %w", err)
+		return held(api.CauseHeld, "it was not wiped: %w", err)
 	}
 	return &Failure{
-		Cause: CauseGuard, Hold: true, Err: fmt.Errorf("it was not wiped: %w", err),
+		Cause: api.CauseGuard, Hold: true, Err: fmt.Errorf("it was not wiped: %w", err),
 		Hint: "retry when the named pods can move; --drain-timeout gives them more time",
 	}
 }
@@ -164,7 +165,7 @@ func (sg *serviceGuards) uncordon(ctx context.Context) {
 		return
 	}
 	patient := ctx.Err() == nil
-	if !patient && !n.Ended() && n.State().Rank() < Maintenance.Rank() && (sg.down() || sg.leavesEtcd()) {
+	if !patient && !n.Ended() && n.State().Rank() < lifecycle.Maintenance.Rank() && (sg.down() || sg.leavesEtcd()) {
 		if sg.drained {
 			n.env.opts.Log.Warn("the node stays cordoned until its reinstallation is continued", "node", n.ID())
 		}
@@ -183,7 +184,7 @@ func (c *Controller) endCordons(ctx context.Context, r *run, plan Plan) error {
 		return err
 	}
 	for _, p := range plan.Nodes {
-		if p.Cause == CauseHeld {
+		if p.Cause == api.CauseHeld {
 			left = append(left, p.Node)
 		}
 	}
@@ -241,7 +242,7 @@ func (env *environment) uncordonObject(ctx context.Context, r *run, name string,
 		return err
 	}
 	deadline := time.Now().Add(g.Timeouts.Gate)
-	if err := env.announce(r, store.Event{State: string(Pending), Message: "waiting: " + err.Error() + guard.Until(deadline)}); err != nil {
+	if err := env.announce(r, store.Event{State: string(lifecycle.Pending), Message: "waiting: " + err.Error() + guard.Until(deadline)}); err != nil {
 		return err
 	}
 	return guard.Retry(ctx, deadline, g.Timeouts.Poll, try)

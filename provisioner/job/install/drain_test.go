@@ -12,9 +12,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/machines"
@@ -52,7 +54,7 @@ func (g *guardedLab) Survey(_ context.Context, machines ...*observation.Machine)
 	for i, m := range machines {
 		switch s := &standings[i]; {
 		case time.Now().Before(p.downUntil):
-			s.Findings = []rollout.Finding{rollout.Find(rollout.CodeKubernetesAPI, "", "no answer")}
+			s.Findings = []finding.Finding{finding.Find(finding.CodeKubernetesAPI, "", "no answer")}
 		case p.bare && !p.evictsBare:
 			s.Node, s.Findings = m.Node.Name, rollout.DrainFindings(m.Node.Name, nil, []string{"debug"})
 		case !p.notReady:
@@ -150,7 +152,7 @@ func TestI17AWorkingNodeIsDrainedBeforeItIsWiped(t *testing.T) {
 				tt.arrange(g, &r)
 				_, err := g.run(g.start(), r)
 				got, story := g.record("a/node-2"), g.story()
-				if err != nil || story != tt.story || (Cause(got.Cause) == CauseGuard) != (tt.hint != "") || !strings.Contains(got.Hint, tt.hint) {
+				if err != nil || story != tt.story || (api.Cause(got.Cause) == api.CauseGuard) != (tt.hint != "") || !strings.Contains(got.Hint, tt.hint) {
 					t.Errorf("%q, %v; want %q and the hint %q: %+v", story, err, tt.story, tt.hint, got)
 				}
 			})
@@ -272,7 +274,7 @@ func TestI17ASilentNodeThatAnswersAgainPassesTheGuardsBeforeItsNextAttempt(t *te
 			g.w.runInstallation(m, "")
 		})
 		_, err := g.run(g.start(), r)
-		if got := g.record("a/node-2"); err != nil || g.story() != "off" || got.Cause != string(CauseGuard) {
+		if got := g.record("a/node-2"); err != nil || g.story() != "off" || got.Cause != string(api.CauseGuard) {
 			t.Errorf("%q, %v: %+v; want it held after one power-off", g.story(), err, got)
 		}
 	})
@@ -292,7 +294,7 @@ func TestI11AHoldStopsTheBlockedDrainOfAReinstallation(t *testing.T) {
 			})
 		})
 		_, err := g.run(c, r)
-		if got := g.record("a/node-2"); err != nil || g.story() != "cordon uncordon" || Cause(got.Cause) != CauseHeld {
+		if got := g.record("a/node-2"); err != nil || g.story() != "cordon uncordon" || api.Cause(got.Cause) != api.CauseHeld {
 			t.Errorf("%q, %v: %+v", g.story(), err, got)
 		}
 	})

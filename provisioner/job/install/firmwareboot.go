@@ -10,7 +10,9 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines/boots"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -141,13 +143,13 @@ func (env *environment) needsReboot(boot record.LastBoot, i *record.Installing, 
 }
 
 // stateOnDisk returns the state of a node that a plan finds installed.
-func (pl *planner) stateOnDisk(m *observation.Machine) State {
+func (pl *planner) stateOnDisk(m *observation.Machine) lifecycle.State {
 	i := installingOn(m.Known)
 	if pl.env.needsReboot(describeBoot(m.Node, i, m.Running), i, m.Running) {
-		return Configured
+		return lifecycle.Configured
 	}
 
-	return Installed
+	return lifecycle.Installed
 }
 
 // proveFirmwareBoot reboots a node that still runs its first boot, or may have come up by kexec. It reports whether the node
@@ -192,7 +194,7 @@ func (db *diskBoot) rebootNewNode(ctx context.Context, host string, running talo
 	}
 	err := n.admin.Reboot(ctx, host, mode)
 	if err != nil && !errors.Is(err, talos.ErrOutcomeUnknown) {
-		return failed(CauseTalos, "reboot it: %w", err)
+		return failed(api.CauseTalos, "reboot it: %w", err)
 	}
 	db.endingBoot = running.BootID
 	db.noteSighting(sighting{what: "it was told to reboot"})

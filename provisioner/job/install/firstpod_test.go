@@ -12,8 +12,10 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -94,7 +96,7 @@ func (*joiningSim) FindNetworkFaults(context.Context, map[string]bool) ([]*syste
 func (s *joiningSim) install(r Request) store.Node {
 	s.t.Helper()
 
-	r.Until = UntilReady
+	r.Until = api.UntilReady
 	s.run(r, longest)
 
 	n, _, err := s.options.Store.Node("a", "node-1")
@@ -108,7 +110,7 @@ func (s *joiningSim) install(r Request) store.Node {
 func wantNeverReady(t *testing.T, n store.Node, quotes ...string) {
 	t.Helper()
 
-	if Cause(n.Cause) != CauseNotReady {
+	if api.Cause(n.Cause) != api.CauseNotReady {
 		t.Errorf("it is %s (%s): %s", n.State, n.Cause, n.Message)
 	}
 
@@ -161,7 +163,7 @@ func TestI21ANodeIsNotReadyUntilItHasStartedAPod(t *testing.T) {
 		wantNeverReady(t, s.install(Request{}), noSubnet, noPodCIDR)
 
 		s.podError = nil
-		if n := s.install(Request{}); State(n.State) != Ready || len(s.told("powering on")) != 1 {
+		if n := s.install(Request{}); lifecycle.State(n.State) != lifecycle.Ready || len(s.told("powering on")) != 1 {
 			t.Errorf("after the repair it is %s, with %d power-ons", n.State, len(s.told("powering on")))
 		}
 	})
@@ -193,7 +195,7 @@ func TestI21ANodeIsReadyAtOnceUnlessItsOwnPodFails(t *testing.T) {
 				tt.prepare(s, &r)
 				n := s.install(r)
 
-				if late := n.Since.Sub(s.bootstrapped) - simJoin; State(n.State) != Ready || late > 30*time.Second {
+				if late := n.Since.Sub(s.bootstrapped) - simJoin; lifecycle.State(n.State) != lifecycle.Ready || late > 30*time.Second {
 					t.Errorf("it is %s, %s after it has joined: %s", n.State, late, n.Error)
 				}
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -44,7 +45,7 @@ func timeToReady(t *testing.T, size int, kexec bool) (f fleetTime) {
 			}
 		}
 		began, power := time.Now(), s.options.Power
-		last := s.run(Request{Until: UntilReady}, longest)
+		last := s.run(Request{Until: api.UntilReady}, longest)
 		if ready := len(s.told("is Ready")); ready != size || powered != size {
 			t.Fatalf("%d of %d nodes are Ready after %d power-ons: %+v", ready, size, powered, last)
 		}

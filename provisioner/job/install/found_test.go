@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/safety/power"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -37,11 +40,11 @@ func TestI11AMachineThatWasFoundConfiguredIsLeftAloneUnderEveryName(t *testing.T
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, nodeOf("a", 1))
 		l.w.machines[0].configuredNow()
-		if p := l.planned(t); p.Action != ActionHold || p.Cause != CauseConfigured {
+		if p := l.planned(t); p.Action != api.ActionHold || p.Cause != api.CauseConfigured {
 			t.Errorf("where it answers it is planned %s: %s", p.Action, p.Reason)
 		}
 		l.nodes[0].Name, l.nodes[0].IP = "crane-1", "10.0.2.1"
-		if p := l.planned(t); p.Action != ActionHold || p.Cause != CauseConfigured || p.Was != "a/node-1" {
+		if p := l.planned(t); p.Action != api.ActionHold || p.Cause != api.CauseConfigured || p.Was != "a/node-1" {
 			t.Errorf("renamed and silent it is planned %s, was %q: %s", p.Action, p.Was, p.Reason)
 		}
 		if touched := l.deeds("", didArm, didOff, didOn); len(touched) != 0 {
@@ -66,13 +69,13 @@ func TestI2AConfiguredNodeWithoutAStaticAddressIsNotTouched(t *testing.T) {
 				leased := nodeOf("a", 1)
 				leased.IP = ""
 				l := newLab(t, 1, leased, nodeOf("a", 2))
-				if p := l.planned(t); p.Action != ActionInstall {
+				if p := l.planned(t); p.Action != api.ActionInstall {
 					t.Fatalf("it is planned %s: %s", p.Action, p.Reason)
 				}
 				l.w.machines[0].configuredNow()
 				edit(l.nodes)
 				for range 2 {
-					if p := l.planned(t); p.Action != ActionSkip && p.Action != ActionHold {
+					if p := l.planned(t); p.Action != api.ActionSkip && p.Action != api.ActionHold {
 						t.Errorf("configured it is planned %s: %s", p.Action, p.Reason)
 					}
 				}
@@ -89,7 +92,7 @@ func TestI10ARenamedMachineCountsForItsRack(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, nodeOf("a", 1), nodeOf("a", 2))
-		l.power = Power{Parallel: 2, Window: 30 * time.Minute, PerRack: 1, RackLabel: "rack"}
+		l.power = power.Limits{Parallel: 2, Window: 30 * time.Minute, PerRack: 1, RackLabel: "rack"}
 		for i := range l.nodes {
 			l.nodes[i].Labels = map[string]string{"rack": "r1"}
 		}
@@ -123,7 +126,7 @@ func TestI7AttemptsFollowAMachine(t *testing.T) {
 				killed := 0
 				l.onEvent = func(e store.Event) {
 					// First when the first machine has used all its attempts, then as soon as the other continues.
-					if State(e.State) == PowerCycled && len(l.deeds("a/node-1", didOn)) == l.budgets.Attempts && killed < len(edits) {
+					if lifecycle.State(e.State) == lifecycle.PowerCycled && len(l.deeds("a/node-1", didOn)) == l.budgets.Attempts && killed < len(edits) {
 						killed++
 						l.kill()
 					}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	health "github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
@@ -20,7 +21,7 @@ import (
 
 // judgeGate holds the working nodes that the control planes of their cluster cannot do without.
 func (pl *planner) judgeGate(ctx context.Context, plan *Plan, known *machines.Known) {
-	isGated := func(p PlanNode) bool { return p.Action == ActionInstall && p.works() }
+	isGated := func(p PlanNode) bool { return p.Action == api.ActionInstall && p.works() }
 
 	first := slices.IndexFunc(plan.Nodes, isGated)
 	if first < 0 || plan.request.AcceptDataLoss || pl.env.current().Guards == nil {
@@ -55,10 +56,10 @@ func (pl *planner) judgeGate(ctx context.Context, plan *Plan, known *machines.Kn
 // bringsBack reports whether the plan installs a machine without waiting for another one. Its run then waits for that.
 func (p Plan) bringsBack(m *observation.Machine) bool {
 	return slices.ContainsFunc(p.Nodes, func(n PlanNode) bool {
-		isJoining := n.Action == ActionFollow && installingOn(m.Known) != nil && Cause(m.Record.Cause) != CauseNotReady
-		isDown := n.Action == ActionInstall && !n.works()
+		isJoining := n.Action == api.ActionFollow && installingOn(m.Known) != nil && api.Cause(m.Record.Cause) != api.CauseNotReady
+		isDown := n.Action == api.ActionInstall && !n.works()
 
-		return n.node.ID() == m.Node.ID() && (n.Action == ActionResume || isJoining || isDown)
+		return n.node.ID() == m.Node.ID() && (n.Action == api.ActionResume || isJoining || isDown)
 	})
 }
 

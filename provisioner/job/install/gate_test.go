@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -44,7 +45,7 @@ func TestI17AReinstallationWaitsForAnAPIServerThatFailsAfterThePlan(t *testing.T
 			}
 
 			plan, err := c.Plan(t.Context(), g.reinstall(1))
-			if err != nil || plan.Count(ActionInstall) != 1 {
+			if err != nil || plan.Show().Count(api.ActionInstall) != 1 {
 				t.Fatalf("%+v, %v", plan.Nodes, err)
 			}
 

@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )
 
@@ -131,7 +132,7 @@ func TestTheMachineConfigOfANodeInARunIsNotMadeAnew(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := atWork(t, Booting, stepNone)
+	c := atWork(t, lifecycle.Booting, stepNone)
 	var old, fresh atomic.Int32
 	nodes := c.env.current().Nodes
 	c.SetInventory(Inventory{Nodes: nodes, Configs: rendering{config, &old}})

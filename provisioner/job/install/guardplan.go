@@ -6,8 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
@@ -19,7 +20,7 @@ import (
 func (pl *planner) judgeGuards(ctx context.Context, plan *Plan, known *machines.Known) {
 	var working []*PlanNode
 	for i, p := range plan.Nodes {
-		if p.Action == ActionInstall && p.works() {
+		if p.Action == api.ActionInstall && p.works() {
 			working = append(working, &plan.Nodes[i])
 		}
 	}
@@ -110,7 +111,7 @@ func (p *Plan) survey(ctx context.Context, g reinstall.Guards, approved approval
 // noteDowntime gives the notes about all nodes to the first one, so that the plan has them once.
 func noteDowntime(ctx context.Context, cluster reinstall.Cluster, standings []reinstall.Standing) {
 	for _, text := range guard.DescribeDowntime(ctx, cluster, listDrainedNodes(standings)) {
-		standings[0].Findings = append(standings[0].Findings, rollout.Find(rollout.CodeDowntime, "", "%s", text))
+		standings[0].Findings = append(standings[0].Findings, finding.Find(finding.CodeDowntime, "", "%s", text))
 	}
 }
 
@@ -137,10 +138,10 @@ func (p *Plan) noteStorage(ctx context.Context, storage guard.Storage, accepted 
 		accepted = p.degraded
 	}
 
-	for _, f := range rollout.StorageFindings(storage.Judge(ctx, now, accepted, drained), p.Resumes != "") {
+	for _, f := range guard.StorageFindings(storage.Judge(ctx, now, accepted, drained), p.Resumes != "") {
 		for i := range standings {
-			isFirstNote := f.Blocks == rollout.ScopeNote && i == 0
-			isHeld := f.Blocks != rollout.ScopeNote && standings[i].Node != ""
+			isFirstNote := f.Blocks == finding.ScopeNote && i == 0
+			isHeld := f.Blocks != finding.ScopeNote && standings[i].Node != ""
 			if isFirstNote || isHeld {
 				standings[i].Findings = append(standings[i].Findings, f)
 			}
@@ -182,6 +183,6 @@ func (p Plan) describeDrain(g reinstall.Guards, approved approval.Plan, n PlanNo
 // during any drain, and the pods with it.
 func (p Plan) givesUpCluster() bool {
 	return p.request.AcceptDataLoss && slices.ContainsFunc(p.Nodes, func(n PlanNode) bool {
-		return n.Reinstall && n.role == observation.ControlPlane && n.failure == nil && n.Action != ActionSkip
+		return n.Reinstall && n.role == observation.ControlPlane && n.failure == nil && n.Action != api.ActionSkip
 	})
 }

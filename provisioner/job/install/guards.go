@@ -11,12 +11,14 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/approval"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -34,7 +36,7 @@ const checkPolls = 5
 func (env *environment) guardsOf(ctx context.Context, r store.Run) (reinstall.Guards, error) {
 	g, err := env.current().Guards(ctx, reinstall.Query{Cluster: r.Cluster, Run: r.ID, Reload: !r.Daemon})
 	if err != nil {
-		return g, held(CauseGuard, "read the checks and hooks of %s: %w", r.Cluster, err)
+		return g, held(api.CauseGuard, "read the checks and hooks of %s: %w", r.Cluster, err)
 	}
 	return g, nil
 }
@@ -72,12 +74,12 @@ func askGuards(ctx context.Context, g reinstall.Guards, nodes ...string) (v verd
 func (v verdict) with(s reinstall.Standing, patience time.Duration) verdict {
 	v.obstacles = slices.Clone(v.obstacles)
 	for _, f := range s.Findings {
-		if f.Blocks == rollout.ScopeNote {
+		if f.Blocks == finding.ScopeNote {
 			continue
 		}
 
 		obstacle := guard.Obstacle{Text: f.Text, Patience: patience}
-		if f.Code == rollout.CodeStorageDegraded {
+		if f.Code == finding.CodeStorageDegraded {
 			obstacle.Patience = guard.RecoveryPatience(patience)
 			obstacle.Left = s.Missing
 		}
@@ -99,7 +101,7 @@ var guardHints = map[approval.Code]string{
 
 // failure returns the failure for a refusal by a guard. It names what the other guards have found too.
 func (v verdict) failure(refusal *approval.Refusal) *Failure {
-	f := &Failure{Cause: CauseGuard, Err: refusal, Hint: guardHints[refusal.Code], Hold: true}
+	f := &Failure{Cause: api.CauseGuard, Err: refusal, Hint: guardHints[refusal.Code], Hold: true}
 	others := slices.Concat(v.Unhealthy, v.FailedChecks)
 	if refusal.Code == approval.CodeUnhealthy {
 		if v.isGated {
@@ -118,7 +120,7 @@ func (p PlanNode) works() bool {
 	if p.beforeEtcd {
 		return false
 	}
-	return p.Reinstall && (p.Action == ActionInstall && p.configured != nil || p.Action == ActionResume && (p.configured != nil || p.record.FormerSystem != ""))
+	return p.Reinstall && (p.Action == api.ActionInstall && p.configured != nil || p.Action == api.ActionResume && (p.configured != nil || p.record.FormerSystem != ""))
 }
 
 // serviceGuards takes a working node out of service, and gives it back. Only the node's goroutine uses it.
@@ -153,7 +155,7 @@ func (sg *serviceGuards) awaitsGuards() bool {
 func (sg *serviceGuards) leavesEtcd() bool {
 	n := sg.node
 
-	return n.mustLeaveEtcd() && n.State() == Armed && step(n.snapshot().Step) != stepNone
+	return n.mustLeaveEtcd() && n.State() == lifecycle.Armed && step(n.snapshot().Step) != stepNone
 }
 
 // needsGuards reports whether a step would take a working node away. One that has left etcd must go on.
@@ -246,7 +248,7 @@ func (sg *serviceGuards) missedTurn(m *observation.Machine) error {
 	case n.manual, !sg.needsGuards(m, n.cycleAction()), sg.hooked && !sg.owesDrain(m):
 		return nil
 	case sg.sentBack:
-		return &Failure{Cause: CauseGuard, Hold: true, Err: errors.New("it was not drained, because it is only intermittently reachable"), Hint: "retry; " + noDrainHint}
+		return &Failure{Cause: api.CauseGuard, Hold: true, Err: errors.New("it was not drained, because it is only intermittently reachable"), Hint: "retry; " + noDrainHint}
 	}
 	sg.sentBack, sg.works = true, true
 	return errMissedTurn
@@ -275,7 +277,7 @@ func (sg *serviceGuards) returnToService(ctx context.Context) {
 // notePlannedWork is called for each node before a run begins.
 func (r *run) notePlannedWork(n *node, p PlanNode) {
 	r.reinstalls = r.reinstalls || p.Reinstall && p.failure == nil
-	if p.works() && p.Action == ActionResume && n.countsAsAway() {
+	if p.works() && p.Action == api.ActionResume && n.countsAsAway() {
 		r.away.take(n, math.MaxInt)
 	}
 }

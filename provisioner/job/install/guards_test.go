@@ -14,6 +14,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/inventory/maintenance"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
@@ -67,7 +68,7 @@ func (g *guardedLab) start() *Controller {
 		g.set(func() {
 			o = reinstall.Guards{
 				Custom: g, Hooks: g, MaxUnavailable: g.limit, Granted: g.granted, Connect: g.connect,
-				Timeouts: rollout.Timeouts{Gate: 10 * time.Minute, Drain: 5 * time.Minute, Call: 15 * time.Second, Poll: 5 * time.Second},
+				Timeouts: guard.Timeouts{Gate: 10 * time.Minute, Drain: 5 * time.Minute, Call: 15 * time.Second, Poll: 5 * time.Second},
 			}
 			if g.closed {
 				o.Windows, err = onlyInJune()
@@ -84,14 +85,14 @@ func onlyInJune() (windows maintenance.Windows, err error) {
 	return windows, err
 }
 
-func (g *guardedLab) Look(context.Context, []string) []rollout.Checked {
-	checked := rollout.Checked{Check: "ceph", Patience: 10 * time.Minute}
+func (g *guardedLab) Look(context.Context, []string) []guard.Checked {
+	checked := guard.Checked{Check: "ceph", Patience: 10 * time.Minute}
 	g.set(func() {
 		if time.Now().Before(g.sickUntil) {
 			checked.Err = errors.New("degraded")
 		}
 	})
-	return []rollout.Checked{checked}
+	return []guard.Checked{checked}
 }
 
 func (*guardedLab) ListChecks() maintenance.Checks { return nil }
@@ -194,7 +195,7 @@ func TestI17WorkingNodesAreReinstalledWithinTheGuards(t *testing.T) {
 				}
 				apply(tt.planned)
 				summary, err := c.Run(g.context(), plan)
-				held := slices.DeleteFunc(summary.Held, func(n store.Node) bool { return Cause(n.Cause) != CauseGuard })
+				held := slices.DeleteFunc(summary.Held, func(n store.Node) bool { return api.Cause(n.Cause) != api.CauseGuard })
 				if got := [3]int{len(g.deeds("", didWipe)), len(held), g.mostAway()}; err != nil || got != [3]int{tt.wiped, tt.held, tt.most} {
 					t.Errorf("wiped, held and away at once: %v, %v; want %d %d %d\n%+v", got, err, tt.wiped, tt.held, tt.most, summary)
 				}
@@ -271,7 +272,7 @@ func TestI21AReinstallationThatARestartDropsIsNotDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGuardedLab(t)
 		g.onEvent = func(e store.Event) {
-			if e.State == string(Identified) {
+			if e.State == string(lifecycle.Identified) {
 				g.kill()
 			}
 		}
@@ -294,7 +295,7 @@ func TestI29ANodeThatARestartFindsWipedIsRecordedAsReinstalled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGuardedLab(t)
 		g.onEvent = func(e store.Event) {
-			if e.State == string(Maintenance) {
+			if e.State == string(lifecycle.Maintenance) {
 				g.kill()
 			}
 		}
@@ -312,7 +313,7 @@ func TestI29ANodeThatARestartFindsWipedIsRecordedAsReinstalled(t *testing.T) {
 
 func TestI18ADataLossNeedsItsApproval(t *testing.T) {
 	t.Parallel()
-	_, n, _ := inLife(t, &site{}, Pending, stepNone)
+	_, n, _ := inLife(t, &site{}, lifecycle.Pending, stepNone)
 	n.controlPlane, n.run.AcceptDataLoss = true, true
 	if n.powerCycle.permits.refusal(preflight.Wipe, nil, approval.Now{}) == nil {
 		t.Error("it is allowed without the approval")
@@ -327,9 +328,9 @@ func TestI12NothingIsWipedIfTheControlPlanesRefuseTheSecrets(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		foreign []int
-		want    Cause
+		want    api.Cause
 	}{
-		"all nodes refuse":        {[]int{0, 1, 2, 3}, CauseWrongPKI},
+		"all nodes refuse":        {[]int{0, 1, 2, 3}, api.CauseWrongPKI},
 		"only the worker refuses": {[]int{1}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -341,7 +342,7 @@ func TestI12NothingIsWipedIfTheControlPlanesRefuseTheSecrets(t *testing.T) {
 					g.w.machines[i].system.cluster = "b"
 				}
 				_, err := g.run(g.start(), g.reinstall(1))
-				if got, off := g.record("a/node-2"), g.deeds("", didOff); err != nil || Cause(got.Cause) != tt.want || (off == nil) != (tt.want != "") {
+				if got, off := g.record("a/node-2"), g.deeds("", didOff); err != nil || api.Cause(got.Cause) != tt.want || (off == nil) != (tt.want != "") {
 					t.Errorf("%d power-offs, %v: %+v", len(off), err, got)
 				}
 			})
@@ -354,7 +355,7 @@ func TestI16TheInstallDiskIsCheckedAgainBeforeThePowerOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGuardedLab(t)
 		m, r := g.w.machines[1], g.reinstall(1)
-		g.w.clusters["a"].configs, m.installDisk, r.Until = true, secondDisk, UntilInstalled
+		g.w.clusters["a"].configs, m.installDisk, r.Until = true, secondDisk, api.UntilInstalled
 		g.onEvent = func(e store.Event) {
 			if e.Message == "powering off" {
 				g.w.mu.Lock()
@@ -363,7 +364,7 @@ func TestI16TheInstallDiskIsCheckedAgainBeforeThePowerOff(t *testing.T) {
 			}
 		}
 		_, err := g.run(g.start(), r)
-		if got := g.record("a/node-2"); err != nil || Cause(got.Cause) != CauseVolumes || g.deeds("", didOff) != nil || m.volume("ceph") == nil {
+		if got := g.record("a/node-2"); err != nil || api.Cause(got.Cause) != api.CauseVolumes || g.deeds("", didOff) != nil || m.volume("ceph") == nil {
 			t.Errorf("%v: %+v", err, got)
 		}
 	})

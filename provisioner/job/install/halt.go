@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/machines/boots"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -91,8 +92,8 @@ func (nb *networkBoot) looksHalted() bool {
 }
 
 // isExplainedByHalt reports whether a halt is the likeliest reason for a failed boot.
-func (nb *networkBoot) isExplainedByHalt(cause Cause) bool {
-	return nb.looksHalted() || cause == CauseMedium && nb.node.haltsIfInstalled()
+func (nb *networkBoot) isExplainedByHalt(cause api.Cause) bool {
+	return nb.looksHalted() || cause == api.CauseMedium && nb.node.haltsIfInstalled()
 }
 
 const haltedMessage = "it refuses connections to the Talos API, as it does if Talos has halted at an installation on its disk"

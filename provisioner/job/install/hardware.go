@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -27,7 +28,7 @@ func (env *environment) withDiskHint(n inventory.Node, disks []talos.Disk, f *Fa
 	if held, is := errors.AsType[*diskinfo.HeldError](f.Err); is {
 		f.Hint = "select another install disk, or destroy all data on these disks with `" + diskinfo.WipeCommand(n, held.Names, talos.WipeFast) + "`, and retry"
 		if disks == nil {
-			f.Hint += "; if Talos runs from them, first run `" + reinstallCommand(n, Request{Until: UntilMaintenance}) + "`"
+			f.Hint += "; if Talos runs from them, first run `" + reinstallCommand(n, Request{Until: api.UntilMaintenance}) + "`"
 		}
 		return f
 	}
@@ -92,7 +93,7 @@ func (pl *planner) judgeInstallDisk(p PlanNode, disks []talos.Disk) PlanNode {
 	disk, err := p.config.SelectDisk(disks)
 	switch _, isHeld := errors.AsType[*diskinfo.HeldError](err); {
 	case isHeld:
-		return p.refuse(pl.env.withDiskHint(p.node, disks, held(CauseInstallDisk, "%w", err)))
+		return p.refuse(pl.env.withDiskHint(p.node, disks, held(api.CauseInstallDisk, "%w", err)))
 	case err == nil:
 		p.InstallDisk = describeDisk(disk, disks)
 		p.Warnings = append(p.Warnings, warnOfBootDisks(disk, disks)...)
@@ -100,7 +101,7 @@ func (pl *planner) judgeInstallDisk(p PlanNode, disks []talos.Disk) PlanNode {
 			p.Warnings = append(p.Warnings, "its install disk "+disk.DevPath+" "+reason)
 		}
 	case len(disks) > 0:
-		p.Warnings = append(p.Warnings, "its install disk is uncertain, so the run will fail: "+pl.env.withDiskHint(p.node, disks, failed(CauseInstallDisk, "%w", err)).Advice())
+		p.Warnings = append(p.Warnings, "its install disk is uncertain, so the run will fail: "+pl.env.withDiskHint(p.node, disks, failed(api.CauseInstallDisk, "%w", err)).Advice())
 	}
 	return p
 }

@@ -3,6 +3,7 @@ package install
 import (
 	"context"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
@@ -21,7 +22,7 @@ func (n *node) mayPower(ctx context.Context) error {
 // mayGoOn returns an error if too many nodes of the run have failed.
 func (n *node) mayGoOn() error {
 	if why := n.run.stopReason(); why != "" {
-		return held(CauseTooManyFailures, "the run was stopped before this node was powered on: %s", why)
+		return held(api.CauseTooManyFailures, "the run was stopped before this node was powered on: %s", why)
 	}
 	return nil
 }

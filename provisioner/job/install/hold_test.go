@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -39,11 +41,11 @@ func TestAHeldNodeIsPlannedAsHeldAndOnlyAskedWhoItIs(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := plan.Nodes[1]
-		if p.Action != ActionHold || p.Cause != CauseHeld || !strings.Contains(p.Reason, "mei") || !strings.Contains(p.Reason, "fans") || !strings.Contains(p.Hint, "provision release node-2") {
+		if p.Action != api.ActionHold || p.Cause != api.CauseHeld || !strings.Contains(p.Reason, "mei") || !strings.Contains(p.Reason, "fans") || !strings.Contains(p.Hint, "provision release node-2") {
 			t.Errorf("planned as %s because of %q: %s; %s", p.Action, p.Cause, p.Reason, p.Hint)
 		}
 		summary, err := c.Run(t.Context(), plan)
-		if err != nil || len(summary.Done) != 1 || len(summary.Held) != 1 || Cause(summary.Held[0].Cause) != CauseHeld {
+		if err != nil || len(summary.Done) != 1 || len(summary.Held) != 1 || api.Cause(summary.Held[0].Cause) != api.CauseHeld {
 			t.Errorf("%+v, %v", summary, err)
 		}
 	})
@@ -54,9 +56,11 @@ func TestAHeldNodeIsPlannedAsHeldAndOnlyAskedWhoItIs(t *testing.T) {
 func TestAHoldInTheMiddleOfARunComesBeforeTheNextPowerAction(t *testing.T) {
 	t.Parallel()
 	for name, at := range map[string]func(store.Event) bool{
-		"as it begins":                    func(e store.Event) bool { return State(e.State) == Pending },
-		"identified":                      func(e store.Event) bool { return State(e.State) == Identified },
-		"armed":                           func(e store.Event) bool { return State(e.State) == Armed && State(e.Previous) == Identified },
+		"as it begins": func(e store.Event) bool { return lifecycle.State(e.State) == lifecycle.Pending },
+		"identified":   func(e store.Event) bool { return lifecycle.State(e.State) == lifecycle.Identified },
+		"armed": func(e store.Event) bool {
+			return lifecycle.State(e.State) == lifecycle.Armed && lifecycle.State(e.Previous) == lifecycle.Identified
+		},
 		"in the moment of its power-off":  func(e store.Event) bool { return e.Message == "powering off" },
 		"while it waits for its attempts": func(e store.Event) bool { return strings.HasPrefix(e.Message, "waiting ") },
 	} {
@@ -67,7 +71,7 @@ func TestAHoldInTheMiddleOfARunComesBeforeTheNextPowerAction(t *testing.T) {
 				c := l.open()
 				defer l.close()
 				if strings.Contains(name, "attempts") {
-					r := store.Node{Cluster: "a", Name: "node-1", State: string(Failed), LastPowerOn: time.Now().Add(-time.Second)}
+					r := store.Node{Cluster: "a", Name: "node-1", State: string(lifecycle.Failed), LastPowerOn: time.Now().Add(-time.Second)}
 					if err := l.state.Record(r, store.Event{}); err != nil {
 						t.Fatal(err)
 					}
@@ -80,7 +84,7 @@ func TestAHoldInTheMiddleOfARunComesBeforeTheNextPowerAction(t *testing.T) {
 					}
 				}
 				summary, err := l.run(c, l.request("a"))
-				if err != nil || !set || len(summary.Held) != 1 || Cause(summary.Held[0].Cause) != CauseHeld || len(summary.Done) != 1 {
+				if err != nil || !set || len(summary.Held) != 1 || api.Cause(summary.Held[0].Cause) != api.CauseHeld || len(summary.Done) != 1 {
 					t.Errorf("set %t, %+v, %v; want node-1 held and node-2 done", set, summary, err)
 				}
 				if power := l.deeds("a/node-1", didOff, didOn); len(power) != 0 {

@@ -6,8 +6,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -42,7 +44,7 @@ func (sg *serviceGuards) beginHooks(ctx context.Context) error {
 	if sg.hooked = err == nil; err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return &Failure{Cause: CauseGuard, Hold: true, Err: err, Hint: "fix the hook and retry; " + switchOffHint}
+	return &Failure{Cause: api.CauseGuard, Hold: true, Err: err, Hint: "fix the hook and retry; " + switchOffHint}
 }
 
 // endHooks runs the steps "after" that are owed for a node, or with an empty name all that are left.
@@ -59,8 +61,8 @@ func (env *environment) endHooks(ctx context.Context, r *run, node string) error
 	var failures error
 	err = guard.After(ctx, g.Custom, g.Hooks, node, func(failed *guard.HookError) error {
 		failures = errors.Join(failures, failed)
-		f := rollout.Find(rollout.CodeHookFailed, failed.Node, "%v", failed)
-		return env.announce(r, store.Event{State: string(Failed), Message: "a hook failed afterwards", Error: f.Text, Hint: f.About(r.Cluster, "").Hint})
+		f := finding.Find(finding.CodeHookFailed, failed.Node, "%v", failed)
+		return env.announce(r, store.Event{State: string(lifecycle.Failed), Message: "a hook failed afterwards", Error: f.Text, Hint: f.About(r.Cluster, "").Hint})
 	})
 	return errors.Join(err, failures)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/talos-provision/provision/provisioner/safety/power"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // identification is the phase in which a node waits for its turn, and its BMC is checked against its file.
@@ -33,14 +34,14 @@ func (idn *identification) identify(ctx context.Context) (transition, error) {
 	}
 	if n.mustLeaveEtcd() && !wasControlPlane {
 		idn.turns.freeCycleSlot()
-		return transition{State: Pending, Message: "detected as a control plane"}, nil
+		return transition{State: lifecycle.Pending, Message: "detected as a control plane"}, nil
 	}
 	if n.manual {
-		return transition{State: Identified, Message: "has no BMC; its machine must report the " + string(n.snapshot().IdentifiedBy) + " from the inventory"}, nil
+		return transition{State: lifecycle.Identified, Message: "has no BMC; its machine must report the " + string(n.snapshot().IdentifiedBy) + " from the inventory"}, nil
 	}
 	if running, isUpdate := errors.AsType[*power.UpdateError](idn.bmc.current.RefuseUpdate(ctx)); isUpdate {
 		return idn.turns.awaitUpdate(ctx, running)
 	}
 	id := idn.bmc.current.Identity
-	return transition{State: Identified, Message: fmt.Sprintf("%s %s, by %s", id.Vendor, id.Model, n.env.identifiedBy(n.Node, id.Facts, n.machine))}, nil
+	return transition{State: lifecycle.Identified, Message: fmt.Sprintf("%s %s, by %s", id.Vendor, id.Model, n.env.identifiedBy(n.Node, id.Facts, n.machine))}, nil
 }

@@ -10,7 +10,9 @@ import (
 
 	"github.com/talos-provision/provision/bmc/bmcreport"
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -126,7 +128,7 @@ func (db *diskBoot) lookInstalled(ctx context.Context) (transition, error) {
 			}
 		case running.State == talos.Configured && running.Err != nil:
 			// The node answers, but its certificate is for another address or another time.
-			db.noteSighting(sighting{cause: CauseWrongPKI, hint: certificateHint, what: running.Err.Error()})
+			db.noteSighting(sighting{cause: api.CauseWrongPKI, hint: certificateHint, what: running.Err.Error()})
 		}
 	}
 	if err := db.tellSilentInstall(ctx); err != nil {
@@ -199,7 +201,7 @@ func (db *diskBoot) judgeInstalled(ctx context.Context, host string, running tal
 	}
 	db.installer.output = ""
 	if n.isFormer(running) {
-		return transition{}, failed(CauseNotInstalled, "at %s it runs the installation that was to be wiped; nothing new was installed", host)
+		return transition{}, failed(api.CauseNotInstalled, "at %s it runs the installation that was to be wiped; nothing new was installed", host)
 	}
 	differs, err := db.differs(ctx, host, running)
 	if err != nil {
@@ -207,7 +209,7 @@ func (db *diskBoot) judgeInstalled(ctx context.Context, host string, running tal
 		return transition{}, nil
 	}
 	if differs != "" {
-		return transition{}, failed(CauseInstalledDiffers, "it is installed, but does not match the inventory: %s", differs)
+		return transition{}, failed(api.CauseInstalledDiffers, "it is installed, but does not match the inventory: %s", differs)
 	}
 	through, err := db.proveFirmwareBoot(ctx, host, running)
 	if err != nil || !through {
@@ -217,7 +219,7 @@ func (db *diskBoot) judgeInstalled(ctx context.Context, host string, running tal
 		return transition{}, err
 	}
 	n.rememberAddress(host, running.Version)
-	return transition{State: Installed, Message: fmt.Sprintf("Talos %s runs from %s at %s", running.Version, running.SystemDisk, host)}, nil
+	return transition{State: lifecycle.Installed, Message: fmt.Sprintf("Talos %s runs from %s at %s", running.Version, running.SystemDisk, host)}, nil
 }
 
 // notInstalled says why an installation is not complete, or returns "". Since Talos 1.13, the API
@@ -313,14 +315,14 @@ func (db *diskBoot) judgeUncertified(ctx context.Context, host string) (transiti
 			return transition{}, nil
 		}
 		if unsure {
-			return transition{State: Maintenance, Step: stepApplying, Message: "still in maintenance mode without its config; sending it again"}, nil
+			return transition{State: lifecycle.Maintenance, Step: stepApplying, Message: "still in maintenance mode without its config; sending it again"}, nil
 		}
 		if since < maintenanceGrace {
 			return transition{}, nil
 		}
-		return transition{}, failed(CauseMaintenanceAgain, "it accepted its machine config and is in maintenance mode again at %s", host)
+		return transition{}, failed(api.CauseMaintenanceAgain, "it accepted its machine config and is in maintenance mode again at %s", host)
 	case talos.Configured:
-		db.noteSighting(sighting{cause: CauseWrongPKI, what: fmt.Sprintf("the Talos at %s does not accept the talosconfig certificate", host)})
+		db.noteSighting(sighting{cause: api.CauseWrongPKI, what: fmt.Sprintf("the Talos at %s does not accept the talosconfig certificate", host)})
 	case talos.Unreachable:
 	}
 	return transition{}, nil
@@ -330,8 +332,8 @@ func (db *diskBoot) judgeUncertified(ctx context.Context, host string) (transiti
 type sighting struct {
 	what  string
 	at    time.Time
-	cause Cause  // empty means that the installation takes too long
-	hint  string // empty means the usual hint of the cause
+	cause api.Cause // empty means that the installation takes too long
+	hint  string    // empty means the usual hint of the cause
 }
 
 // noteSighting stores what is seen now. It reports whether this differs from the last time.
@@ -382,7 +384,7 @@ func (db *diskBoot) installFailed(ctx context.Context) (transition, error) {
 		return transition{}, db.installerFailed()
 	case seen.what != "" && isCurrent && !n.trace.observed().returned:
 		logged := db.lastWords(ctx)
-		f := failed(CauseNotInstalled, "after %s: %s%s", timeout, last, logged)
+		f := failed(api.CauseNotInstalled, "after %s: %s%s", timeout, last, logged)
 		f.Hint = adviseStuckInstaller(n.Node, logged)
 		return transition{}, f
 	}
@@ -408,26 +410,26 @@ func (db *diskBoot) explainSilentInstall(ctx context.Context, last string) (tran
 	case !db.wait.IsOver():
 		return transition{}, n.tell(fmt.Sprintf("waiting until %s at most: %s", db.wait.Limit().UTC().Format(time.TimeOnly+" MST"), reading.Describe()))
 	case reading.IsBeforeBoot():
-		f := failed(CauseNotInstalled, "it accepted its machine config, and has not booted since; %s", reading.Describe())
+		f := failed(api.CauseNotInstalled, "it accepted its machine config, and has not booted since; %s", reading.Describe())
 		f.Hint = adviseOnFirmware(n, reading) + "; once it boots, " + advice.Install.Of(n.Cluster).Inline() + " continues"
 		f.inFirmware = true
 		return transition{}, f
 	case reading.IsOff():
-		f := failed(CauseNotInstalled, "%s", appendClause("it accepted its machine config, and its BMC now reports that it is off", reading.Describe()))
+		f := failed(api.CauseNotInstalled, "%s", appendClause("it accepted its machine config, and its BMC now reports that it is off", reading.Describe()))
 		f.Hint = advisePowerOn(n.Node, n.run.cut.find(ctx, n.env, n.Cluster))
 		return transition{}, f
 	}
 
 	seen := db.lastSighting
 	disks := appendClause(appendClause(describeBootDisks(n.installing), reading.Describe()), reading.DescribeBootOrder())
-	f := failed(CauseNotInstalled, "it accepted its machine config and was unreachable at %s for %s%s", strings.Join(n.hosts(), " and "), timeout, disks)
+	f := failed(api.CauseNotInstalled, "it accepted its machine config and was unreachable at %s for %s%s", strings.Join(n.hosts(), " and "), timeout, disks)
 	otherwise := "if it is Talos, the screen shows what it lacks, such as its network or its installer image: fix that, and run `" + reinstallCommand(n.Node, Request{}) + "`"
 	switch {
 	case n.trace.observed().returned:
-		f = failed(CauseNetworkAgain, "it booted from the network again after its install, and never responded from its disk in %s%s", timeout, disks)
+		f = failed(api.CauseNetworkAgain, "it booted from the network again after its install, and never responded from its disk in %s%s", timeout, disks)
 		otherwise = "to keep the network first, give the node a localBoot that its firmware understands"
 	case seen.what != "":
-		f = failed(CauseNotInstalled, "after %s: %s%s", timeout, last, disks)
+		f = failed(api.CauseNotInstalled, "after %s: %s%s", timeout, last, disks)
 	}
 	f.Hint = adviseBootOrder(n) + "; " + otherwise + "; " + n.run.cut.find(ctx, n.env, n.Cluster).advisePowerCut(n.Node)
 	if n.env.mayChangeAddress(n.Node, n.config) {

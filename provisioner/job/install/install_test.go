@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -35,15 +37,15 @@ func TestWhatCountsAsInstalled(t *testing.T) {
 		hostname string // of the machine config
 		disks    []talos.Disk
 		change   func(*talos.Running)
-		cause    Cause
+		cause    api.Cause
 		says     string // the failure, or why it is not installed yet; empty means installed
 	}{
 		"as it should be":                       {"node-1", []talos.Disk{bootDisk, dataDisk}, func(*talos.Running) {}, "", ""},
 		"named with its domain":                 {"node-1.north.example.net", []talos.Disk{bootDisk}, func(r *talos.Running) { r.Domain = "north.example.net" }, "", ""},
-		"another domain":                        {"node-1.north.example.net", []talos.Disk{bootDisk}, func(r *talos.Running) { r.Domain = "example.org" }, CauseInstalledDiffers, "domain is example.org, not north.example.net"},
-		"another hostname":                      {"node-7", []talos.Disk{bootDisk}, func(*talos.Running) {}, CauseInstalledDiffers, "hostname is node-1, not node-7"},
+		"another domain":                        {"node-1.north.example.net", []talos.Disk{bootDisk}, func(r *talos.Running) { r.Domain = "example.org" }, api.CauseInstalledDiffers, "domain is example.org, not north.example.net"},
+		"another hostname":                      {"node-7", []talos.Disk{bootDisk}, func(*talos.Running) {}, api.CauseInstalledDiffers, "hostname is node-1, not node-7"},
 		"the disk has another name now":         {"", renamed, func(r *talos.Running) { r.SystemDisk = "/dev/sdb" }, "", ""},
-		"another disk has its name":             {"", renamed, func(*talos.Running) {}, CauseInstalledDiffers, "system disk is /dev/sda (" + other + "), not /dev/sda (" + boot + ")"},
+		"another disk has its name":             {"", renamed, func(*talos.Running) {}, api.CauseInstalledDiffers, "system disk is /dev/sda (" + other + "), not /dev/sda (" + boot + ")"},
 		"from memory":                           {"", nil, func(r *talos.Running) { r.SystemDisk = "" }, "", "runs from memory: it has no system disk"},
 		"installs":                              {"", nil, func(r *talos.Running) { r.Stage = "installing" }, "", `in stage "installing"`},
 		"installs while it boots":               {"", nil, func(r *talos.Running) { r.Install.Phase = "installing" }, "", "Talos is being written to the disk"},
@@ -57,7 +59,7 @@ func TestWhatCountsAsInstalled(t *testing.T) {
 			running.Hostname, running.SystemDisk = "node-1", "/dev/sda"
 			tt.change(&running)
 			s := &site{running: map[string]talos.Running{"10.0.0.1": running}}
-			_, n, _ := inLife(t, s, Configured, stepNone)
+			_, n, _ := inLife(t, s, lifecycle.Configured, stepNone)
 			n.admin = disksOf{s, tt.disks}
 			n.record.InstallDisk, n.record.InstallDiskID = "/dev/sda", boot
 			config, err := machineconfig.Parse([]byte(strings.Replace(controlPlaneConfig, "machine:", "machine:\n  network: {hostname: "+tt.hostname+"}", 1)))
@@ -71,7 +73,7 @@ func TestWhatCountsAsInstalled(t *testing.T) {
 				t.Errorf("%v, want cause %q", err, tt.cause)
 			case tt.cause != "" && !strings.Contains(err.Error(), tt.says):
 				t.Errorf("%v, want %q", err, tt.says)
-			case tt.cause == "" && (next.State == Installed) != (tt.says == ""):
+			case tt.cause == "" && (next.State == lifecycle.Installed) != (tt.says == ""):
 				t.Errorf("%+v, want it installed: %v", next, tt.says == "")
 			case tt.cause == "" && !strings.Contains(n.diskBoot.lastSighting.what, tt.says):
 				t.Errorf("it tells %q, want %q", n.diskBoot.lastSighting.what, tt.says)
@@ -96,7 +98,7 @@ func TestI24AnInstallerImageThatDoesNotExistIsNotWaitedForAgain(t *testing.T) {
 
 			s := &site{logged: logged, running: map[string]talos.Running{"10.0.0.1": installing}}
 			s.answers = map[string]talos.Observation{"10.0.0.1": {State: talos.Configured}}
-			_, n, _ := inLife(t, s, Configured, stepNone)
+			_, n, _ := inLife(t, s, lifecycle.Configured, stepNone)
 
 			if _, err := n.diskBoot.lookInstalled(t.Context()); err != nil {
 				t.Fatal(err)
@@ -121,14 +123,14 @@ func TestAnInstallationThatTakesTooLongIsToldByWhatTalosSaid(t *testing.T) {
 	for name, tt := range map[string]struct {
 		shows talos.Running
 		after time.Duration // without any answer
-		cause Cause
+		cause api.Cause
 		says  string
 	}{
-		"still at it":            {installing, 0, CauseNotInstalled, `after 1h0m0s: Talos is in stage "installing"; its log says: failed to pull the installer`},
-		"and then silent":        {installing, 4 * time.Minute, CauseNotInstalled, `4m0s; last status at 00:00:00 UTC: Talos is in stage "installing"`},
-		"never an answer":        {talos.Running{}, 0, CauseNotInstalled, "unreachable at 10.0.0.1 for 1h0m0s"},
-		"for another address":    {talos.Running{State: talos.Configured, Err: errors.New("the certificate of 10.0.0.1 names [127.0.0.1] instead")}, 0, CauseWrongPKI, "names [127.0.0.1] instead"},
-		"a stranger's authority": {talos.Running{State: talos.Configured, WrongPKI: true}, 0, CauseWrongPKI, "talosconfig certificate"},
+		"still at it":            {installing, 0, api.CauseNotInstalled, `after 1h0m0s: Talos is in stage "installing"; its log says: failed to pull the installer`},
+		"and then silent":        {installing, 4 * time.Minute, api.CauseNotInstalled, `4m0s; last status at 00:00:00 UTC: Talos is in stage "installing"`},
+		"never an answer":        {talos.Running{}, 0, api.CauseNotInstalled, "unreachable at 10.0.0.1 for 1h0m0s"},
+		"for another address":    {talos.Running{State: talos.Configured, Err: errors.New("the certificate of 10.0.0.1 names [127.0.0.1] instead")}, 0, api.CauseWrongPKI, "names [127.0.0.1] instead"},
+		"a stranger's authority": {talos.Running{State: talos.Configured, WrongPKI: true}, 0, api.CauseWrongPKI, "talosconfig certificate"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -137,7 +139,7 @@ func TestAnInstallationThatTakesTooLongIsToldByWhatTalosSaid(t *testing.T) {
 					running: map[string]talos.Running{"10.0.0.1": tt.shows},
 					answers: map[string]talos.Observation{"10.0.0.1": {State: talos.Configured}},
 				}
-				c, n, _ := inLife(t, s, Configured, stepNone)
+				c, n, _ := inLife(t, s, lifecycle.Configured, stepNone)
 				c.env.opts.PollInterval = time.Second
 				if next, err := n.diskBoot.lookInstalled(t.Context()); err != nil || next.State != "" {
 					t.Fatalf("%+v, %v", next, err)

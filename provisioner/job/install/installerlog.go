@@ -7,6 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/talos/machinestatus"
 )
 
@@ -51,7 +52,7 @@ func (db *diskBoot) watchInstaller(ctx context.Context, host string) error {
 }
 
 func (db *diskBoot) installerFailed() *Failure {
-	f := failed(CauseNotInstalled, "its installer has failed: %s", db.installer.output)
+	f := failed(api.CauseNotInstalled, "its installer has failed: %s", db.installer.output)
 	f.Hint = adviseFailedInstaller(db.node.Node)
 	return f
 }

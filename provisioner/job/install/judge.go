@@ -12,8 +12,10 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -26,16 +28,16 @@ func (pl *planner) judge(ctx context.Context, n inventory.Node, m *observation.M
 	}
 	switch {
 	case !n.Install && p.Reinstall:
-		return p.decide(ActionSkip, "install is not true in the inventory: set it in "+n.File+", and run this again")
+		return p.decide(api.ActionSkip, "install is not true in the inventory: set it in "+n.File+", and run this again")
 	case !n.Install:
-		return p.decide(ActionSkip, "install is not true in the inventory")
+		return p.decide(api.ActionSkip, "install is not true in the inventory")
 	case pl.env.ofOtherSite(n):
-		return p.decide(ActionSkip, fmt.Sprintf("its label %s is %q, and this controller manages %q", SiteLabel, n.Labels[SiteLabel], pl.env.opts.Site))
+		return p.decide(api.ActionSkip, fmt.Sprintf("its label %s is %q, and this controller manages %q", SiteLabel, n.Labels[SiteLabel], pl.env.opts.Site))
 	}
 	p.host, p.Vendor, p.Model, p.Power, p.Facts = m.Host, m.BMC.Vendor, m.BMC.Model, string(m.BMC.PowerState), m.BMC.Facts
 	p.installedBy, p.role, p.volumes, p.empty = m.Known.Installed(), m.Role, m.Volumes, m.System == observation.Maintenance
 	p.Manual, p.proof, p.observed = m.Manual(), m.Known.Outlet, time.Now()
-	p.heldForData = Cause(m.Record.Cause) == CauseVolumes
+	p.heldForData = api.Cause(m.Record.Cause) == api.CauseVolumes
 	_, p.hasMoved = pl.env.findFormerMember(m)
 	if m.RunsConfig() {
 		p.configured = m
@@ -63,7 +65,7 @@ func (pl *planner) judge(ctx context.Context, n inventory.Node, m *observation.M
 		p = p.refuse(&lost)
 	}
 	p.Reason += p.lackNote() + describeSystemName(m.BMC)
-	if change := m.BMC.ModeChange.String(); change != "" && p.Action == ActionInstall {
+	if change := m.BMC.ModeChange.String(); change != "" && p.Action == api.ActionInstall {
 		p.Warnings = append(p.Warnings, change)
 	}
 	return p
@@ -73,10 +75,10 @@ func (pl *planner) judge(ctx context.Context, n inventory.Node, m *observation.M
 func (pl *planner) checkFile(p *PlanNode, m *observation.Machine, request Request) *Failure {
 	args, err := p.node.BootCommandLine()
 	if err != nil {
-		return failed(CauseArguments, "render the kernel command line: %w", err)
+		return failed(api.CauseArguments, "render the kernel command line: %w", err)
 	}
 	if slices.ContainsFunc(strings.Fields(args), commandline.IsWipe) {
-		return failed(CauseArguments, "its kernelArgs contain %s, which makes Talos wipe its disk and reboot at every boot: remove it, and pass the node to --reinstall", wipeArg)
+		return failed(api.CauseArguments, "its kernelArgs contain %s, which makes Talos wipe its disk and reboot at every boot: remove it, and pass the node to --reinstall", wipeArg)
 	}
 	p.KernelArgs = args
 	goal, missing := pl.goalWithin(p, m, request.Until)
@@ -110,7 +112,7 @@ func (pl *planner) judgeMachine(ctx context.Context, p PlanNode, m *observation.
 	}
 	switch {
 	case request.Continued && !p.Reinstall && awaitsWipe(m, unfinished):
-		f := held(CauseConfigured, "it was not reinstalled, because the daemon restarted before the wipe began")
+		f := held(api.CauseConfigured, "it was not reinstalled, because the daemon restarted before the wipe began")
 		f.Hint = "confirm the wipe again: " + reinstallCommand(p.node, request)
 		return p.refuse(f)
 	case !interrupted, p.Reinstall && !m.Record.Reinstall: // a wipe is new work
@@ -118,7 +120,7 @@ func (pl *planner) judgeMachine(ctx context.Context, p PlanNode, m *observation.
 	case !pl.overtaken(p, m):
 		return pl.judgeInterrupted(p, m, request)
 	case p.Reinstall && m.Record.FormerSystem == "":
-		f := held(CauseConfigured, "it was unreachable when run %s was told to wipe it, so it is unknown whether the installation at %s is that one or a newer one", unfinished, m.Host)
+		f := held(api.CauseConfigured, "it was unreachable when run %s was told to wipe it, so it is unknown whether the installation at %s is that one or a newer one", unfinished, m.Host)
 		f.Hint = "check what it runs; to wipe this installation, pass it to --reinstall again"
 		return p.refuse(cmp.Or(p.checkOrder(m, request), f))
 	default:
@@ -138,13 +140,13 @@ func (pl *planner) judgeBehindNewKey(p PlanNode, m *observation.Machine) (_ Plan
 		return p, false
 	}
 
-	if action := pl.judgeConfigured(p, m).Action; action != ActionDone && action != ActionSkip {
+	if action := pl.judgeConfigured(p, m).Action; action != api.ActionDone && action != api.ActionSkip {
 		return p, false
 	}
 
 	p.Warnings = append(p.Warnings, key.Error()+"; "+classify(m.BMCErr).bmcHint())
 
-	return p.decide(ActionSkip, "runs its installation at "+p.host+", and its BMC has a new key"), true
+	return p.decide(api.ActionSkip, "runs its installation at "+p.host+", and its BMC has a new key"), true
 }
 
 // admitted returns the node held or failed if no run may work with its machine. A silent BMC hides neither a hold nor stale
@@ -185,7 +187,7 @@ func foundInstalledSince(m *observation.Machine) bool {
 // overtaken reports whether a machine runs another installation than the one that an interrupted run was
 // booting it away from. The record is then older than the machine, as after a restore.
 func (pl *planner) overtaken(p PlanNode, m *observation.Machine) bool {
-	state := State(m.Record.State)
+	state := lifecycle.State(m.Record.State)
 	mayHaveFetched := state.InFlight() && pl.env.fetchesConfig(p.node, p.Until)
 	former := m.Record.Reinstall && m.Running.SystemVolume == m.Record.FormerSystem
 	return m.System == observation.Configured && beforeConfig(m.Record) && !mayHaveFetched && !former
@@ -195,7 +197,7 @@ func (pl *planner) overtaken(p PlanNode, m *observation.Machine) bool {
 func (pl *planner) judgeInterrupted(p PlanNode, m *observation.Machine, request Request) PlanNode {
 	r := m.Record
 	if r.Reinstall && !p.Reinstall && step(r.Step) == stepLeavingEtcd {
-		f := held(CauseEtcd, "run %s started reinstalling it, and may have removed it from etcd; its power was not touched", r.Run)
+		f := held(api.CauseEtcd, "run %s started reinstalling it, and may have removed it from etcd; its power was not touched", r.Run)
 		f.Hint = "to continue, pass it to --reinstall again"
 		return p.refuse(f)
 	}
@@ -203,8 +205,8 @@ func (pl *planner) judgeInterrupted(p PlanNode, m *observation.Machine, request 
 		return p.refuseLeftOff(r)
 	}
 	reason := fmt.Sprintf("run %s left it in %s (%s)", r.Run, r.State, r.Message)
-	wipes := p.Reinstall && r.ToldToWipe.IsZero() && State(r.State).Rank() < Maintenance.Rank()
-	if State(r.State) == Armed && m.RunsConfig() && m.BMCErr == nil {
+	wipes := p.Reinstall && r.ToldToWipe.IsZero() && lifecycle.State(r.State).Rank() < lifecycle.Maintenance.Rank()
+	if lifecycle.State(r.State) == lifecycle.Armed && m.RunsConfig() && m.BMCErr == nil {
 		action, consent := preflight.Install, pl.consentOf(p, request)
 		if consent.Installation = r.FormerSystem; wipes {
 			action = preflight.Reinstall
@@ -217,7 +219,7 @@ func (pl *planner) judgeInterrupted(p PlanNode, m *observation.Machine, request 
 		p, reason = describeResumedWipe(p, r, wipes, reason)
 	}
 	p.record = r
-	return p.decide(ActionResume, reason)
+	return p.decide(api.ActionResume, reason)
 }
 
 // describeResumedWipe says whether the wipe of an interrupted run is still due.
@@ -234,7 +236,7 @@ func describeResumedWipe(p PlanNode, r store.Node, isDue bool, reason string) (P
 
 // describeOrderedWipe only counts maintenance mode as proof, because the machine may have missed its wipe script.
 func describeOrderedWipe(r store.Node) string {
-	if State(r.State).Rank() < Maintenance.Rank() {
+	if lifecycle.State(r.State).Rank() < lifecycle.Maintenance.Rank() {
 		return "; that run has ordered its wipe, and repeats it if the old installation still comes up"
 	}
 	return "; that run already wiped it and will not wipe it again"
@@ -244,26 +246,26 @@ func describeOrderedWipe(r store.Node) string {
 // it its ip.
 func (pl *planner) judgeMaintenance(p PlanNode, m *observation.Machine, request Request) PlanNode {
 	if disk, runs := m.TalosDisk(), m.Probe.Version; disk != "" && runs != "" && p.TalosVersion != "" && runs != p.TalosVersion {
-		f := held(CauseConfigured, "it is in maintenance mode with Talos %s on %s, and a machine config would not install %s over it", runs, disk, p.TalosVersion)
+		f := held(api.CauseConfigured, "it is in maintenance mode with Talos %s on %s, and a machine config would not install %s over it", runs, disk, p.TalosVersion)
 		f.Hint = "set its talosVersion to " + runs + ", and upgrade it once it has joined; or wipe that disk with --reinstall"
 		return p.refuse(f)
 	}
 	if m.Known.Fallback != nil && m.TalosDisk() == "" && !p.Reinstall { // its new Talos may lack the driver, and see only other disks
-		return p.refuse(held(CauseConfigured, "it is in maintenance mode since an upgrade, and does not see the disk that it was installed on"))
+		return p.refuse(held(api.CauseConfigured, "it is in maintenance mode since an upgrade, and does not see the disk that it was installed on"))
 	}
 	_, hasConfig, _ := pl.env.configOf(p.node)
 	if pl.env.confirm(p.node, m.Probe) != "" || p.node.IP != "" && p.node.IP != m.Host && !hasConfig {
-		return p.decide(ActionInstall, p.howFound())
+		return p.decide(api.ActionInstall, p.howFound())
 	}
-	p.state, p.hardware, p.talosFacts = Maintenance, hardwareOf(m.Probe, m.Record.Hardware, m.Known.HasBeenInstalled()), m.Probe.Facts
+	p.state, p.hardware, p.talosFacts = lifecycle.Maintenance, hardwareOf(m.Probe, m.Record.Hardware, m.Known.HasBeenInstalled()), m.Probe.Facts
 	reason := "already in maintenance mode at " + p.host + ", confirmed by its identity"
 	if !p.Until.Installs() {
 		if left := preflight.Losses(withoutInstaller(m), preflight.Sweep); p.Reinstall && m.TalosDisk() == "" && len(left) > 0 {
-			f := held(CauseVolumes, "it is in maintenance mode, and still has old system volumes: %s", strings.Join(describeLosses(left), "; "))
+			f := held(api.CauseVolumes, "it is in maintenance mode, and still has old system volumes: %s", strings.Join(describeLosses(left), "; "))
 			f.Hint = "wipe them with `talosctl wipe disk`, or pass it to --reinstall in a run that gives it its machine config"
 			return p.refuse(f)
 		}
-		return p.decide(ActionDone, reason)
+		return p.decide(api.ActionDone, reason)
 	}
 	if p = p.permitted(m, preflight.Configure, pl.consentOf(p, request)); p.failure != nil {
 		return p
@@ -277,28 +279,28 @@ func (pl *planner) judgeMaintenance(p PlanNode, m *observation.Machine, request 
 	if len(replaced(m)) > 0 {
 		reason += "; its install disk holds another system"
 	}
-	return p.decide(ActionConfigure, reason+"; gets its machine config")
+	return p.decide(api.ActionConfigure, reason+"; gets its machine config")
 }
 
 // judgeSilent decides about a machine on which no Talos was found.
 func (pl *planner) judgeSilent(p PlanNode, m *observation.Machine, request Request) PlanNode {
 	if doubt := personNeeded(p); request.Automatic && doubt != "" {
-		f := held(CauseIdentity, "it is powered on, and %s: installing it needs manual approval", doubt)
+		f := held(api.CauseIdentity, "it is powered on, and %s: installing it needs manual approval", doubt)
 		f.Hint = "check who owns the machine; to install it, run " + advice.Install.Of(p.Cluster, p.Node).Inline()
 		return p.refuse(f)
 	}
 	r := m.Record
-	neverCameUp := State(r.State) == Failed && slices.Contains([]Cause{CauseNotInstalled, CauseNetworkAgain}, Cause(r.Cause))
-	installing := State(r.State) == Configured || neverCameUp
+	neverCameUp := lifecycle.State(r.State) == lifecycle.Failed && slices.Contains([]api.Cause{api.CauseNotInstalled, api.CauseNetworkAgain}, api.Cause(r.Cause))
+	installing := lifecycle.State(r.State) == lifecycle.Configured || neverCameUp
 	switch {
 	case p.installedBy == "":
 	case installing && p.Until.Installs():
-		p.state = Configured
-		return p.decide(ActionFollow, fmt.Sprintf("run %s applied its machine config, and it is installing", p.installedBy))
+		p.state = lifecycle.Configured
+		return p.decide(api.ActionFollow, fmt.Sprintf("run %s applied its machine config, and it is installing", p.installedBy))
 	case switchedOff(m):
 		return p.refuseLeftOff(r)
 	}
-	p.unknown, p.lastCause = m.MayBeInUse(), Cause(r.Cause)
+	p.unknown, p.lastCause = m.MayBeInUse(), api.Cause(r.Cause)
 	if p = p.permitted(m, preflight.Install, pl.consentOf(p, request)); p.failure != nil {
 		return p
 	}
@@ -306,7 +308,7 @@ func (pl *planner) judgeSilent(p PlanNode, m *observation.Machine, request Reque
 	if p.MayBeInUse = p.unknown && !p.Manual; p.MayBeInUse {
 		reason += ", no Talos responds: it may be in use"
 	}
-	return p.decide(ActionInstall, reason)
+	return p.decide(api.ActionInstall, reason)
 }
 
 // howFound is the reason of a plain installation.
@@ -322,12 +324,12 @@ func (p PlanNode) howFound() string {
 // a person knows whether the machine is still to be wiped.
 func switchedOff(m *observation.Machine) bool {
 	at := step(m.Record.Step)
-	return m.Powered() == observation.No && State(m.Record.State) == Armed && (at == stepPoweringOff || at == stepOff || at == stepPoweringOn)
+	return m.Powered() == observation.No && lifecycle.State(m.Record.State) == lifecycle.Armed && (at == stepPoweringOff || at == stepOff || at == stepPoweringOn)
 }
 
 // refuseLeftOff holds an installed machine that a run has switched off, and says so.
 func (p PlanNode) refuseLeftOff(r store.Node) PlanNode {
-	f := held(CauseConfigured, "run %s powered it off to wipe and reinstall it, and was interrupted", r.Run)
+	f := held(api.CauseConfigured, "run %s powered it off to wipe and reinstall it, and was interrupted", r.Run)
 	f.Hint = fmt.Sprintf("to keep what is on its disks, run %s; to wipe and reinstall it, pass it to --reinstall", advice.PowerOn.Of(p.Cluster, p.Node).Inline())
 	p.poweredOffBy = "" // this failure says it already
 	return p.refuse(f)
@@ -343,19 +345,19 @@ func (pl *planner) judgeConfigured(p PlanNode, m *observation.Machine) PlanNode 
 	case m.InOtherCluster(): // it is held, whatever an earlier run has done with it
 	case ours && n.IP != "" && n.IP != m.Host:
 		return p.refuse(holdAtOtherAddress(n, m))
-	case ours && p.Until.needsAccess() && (!stageInstalled[running.Stage] || !running.Install.Done()):
-		p.state = Configured
-		return p.decide(ActionFollow, fmt.Sprintf("has this cluster's config and is in stage %q at %s", running.Stage, p.host))
-	case ours && p.Until == UntilReady && describeUnready(m) != "":
+	case ours && p.Until.NeedsAccess() && (!stageInstalled[running.Stage] || !running.Install.Done()):
+		p.state = lifecycle.Configured
+		return p.decide(api.ActionFollow, fmt.Sprintf("has this cluster's config and is in stage %q at %s", running.Stage, p.host))
+	case ours && p.Until == api.UntilReady && describeUnready(m) != "":
 		p.state = pl.stateOnDisk(m)
-		return p.decide(ActionFollow, "is installed at "+p.host+"; "+describeUnready(m))
+		return p.decide(api.ActionFollow, "is installed at "+p.host+"; "+describeUnready(m))
 	case ours && n.TalosVersion != "" && running.Version != n.TalosVersion:
-		return p.decide(ActionSkip, describeOtherVersion(running.Version, n))
-	case ours && p.Until.needsAccess():
+		return p.decide(api.ActionSkip, describeOtherVersion(running.Version, n))
+	case ours && p.Until.NeedsAccess():
 		p.state = p.Until.State()
-		return p.decide(ActionDone, fmt.Sprintf("already %s at %s, confirmed by its identity", p.state, p.host))
-	case State(m.Record.State).Rank() >= Maintenance.Rank() && (n.IP == "" || n.IP == m.Host):
-		return p.decide(ActionSkip, fmt.Sprintf("run %s brought it up, and it has been configured since", m.Record.Run))
+		return p.decide(api.ActionDone, fmt.Sprintf("already %s at %s, confirmed by its identity", p.state, p.host))
+	case lifecycle.State(m.Record.State).Rank() >= lifecycle.Maintenance.Rank() && (n.IP == "" || n.IP == m.Host):
+		return p.decide(api.ActionSkip, fmt.Sprintf("run %s brought it up, and it has been configured since", m.Record.Run))
 	}
 	return p.permitted(m, preflight.Install, preflight.Consent{})
 }
@@ -363,13 +365,13 @@ func (pl *planner) judgeConfigured(p PlanNode, m *observation.Machine) PlanNode 
 // holdAtOtherAddress is for a node that has its cluster's config, and does not run at its ip.
 func holdAtOtherAddress(n inventory.Node, m *observation.Machine) *Failure {
 	if installingOn(m.Known) != nil && !showsEtcd(m.Running) { // `config apply` needs a cluster
-		f := held(CauseConfigured, "it has not joined its cluster, and runs at %s and not at its ip %s", m.Host, n.IP)
+		f := held(api.CauseConfigured, "it has not joined its cluster, and runs at %s and not at its ip %s", m.Host, n.IP)
 		f.Hint = "to install it at that ip, run `" + reinstallCommand(n, Request{}) + "`; or set its ip to " + m.Host
 
 		return f
 	}
 
-	f := held(CauseConfigured, "it is a member of its cluster, and runs at %s and not at its ip %s", m.Host, n.IP)
+	f := held(api.CauseConfigured, "it is a member of its cluster, and runs at %s and not at its ip %s", m.Host, n.IP)
 	f.Hint = "to move it to that ip, as after a swap of its NIC, run " + advice.ConfigApply.Of(n.Cluster, n.Name).Inline() + "; if it has moved on purpose, fix its ip in the inventory"
 
 	return f
@@ -395,7 +397,7 @@ func (p PlanNode) permitted(m *observation.Machine, action preflight.Action, con
 }
 
 // decide returns the node with an action and its reason.
-func (p PlanNode) decide(action Action, reason string) PlanNode {
+func (p PlanNode) decide(action api.Action, reason string) PlanNode {
 	p.Action, p.Reason = action, reason
 	return p
 }
@@ -407,9 +409,9 @@ func (p PlanNode) refuse(f *Failure) PlanNode {
 		f = new(*f) // several nodes may share it
 		f.Err = fmt.Errorf("%w; the machine is off, because run %s powered it off and was interrupted", f.Err, p.poweredOffBy)
 	}
-	p.Action = ActionFail
+	p.Action = api.ActionFail
 	if f.Hold {
-		p.Action = ActionHold
+		p.Action = api.ActionHold
 	}
 	p.failure, p.Cause, p.Reason, p.Hint, p.DataWipe = f, f.Cause, f.reason(), f.adviceFor(p.Cluster, p.Node), nil
 	return p

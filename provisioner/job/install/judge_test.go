@@ -6,7 +6,9 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -25,11 +27,11 @@ func TestAMachineThatAnInterruptedReinstallSwitchedOffIsLeftToAPerson(t *testing
 		m := &observation.Machine{
 			BMC:    bmc.Identity{PowerState: bmc.Off},
 			Known:  machines.Found{Machine: store.Machine{ConfiguredBy: "r0"}},
-			Record: store.Node{Run: "r1", State: string(Armed), Step: string(at)},
+			Record: store.Node{Run: "r1", State: string(lifecycle.Armed), Step: string(at)},
 		}
 		p := (&planner{env: &environment{}}).judgeSilent(PlanNode{Cluster: "b", Node: "node-1", installedBy: "r0"}, m, Request{})
 		wasToBeWiped := at != stepNone
-		if p.Action != ActionHold || !strings.Contains(p.Reason, want) || strings.Contains(p.Hint, "--reinstall") != wasToBeWiped {
+		if p.Action != api.ActionHold || !strings.Contains(p.Reason, want) || strings.Contains(p.Hint, "--reinstall") != wasToBeWiped {
 			t.Errorf("after step %q: %s, %q; %s", at, p.Action, p.Reason, p.Hint)
 		}
 	}
@@ -43,12 +45,12 @@ func TestEachSkippedNodeGetsItsOwnReason(t *testing.T) {
 	skipped := map[string]PlanNode{
 		"install is not true": pl.judge(t.Context(), inventory.Node{}, nil, Request{}, ""),
 		`"west"`:              pl.judge(t.Context(), inventory.Node{Install: true, Labels: map[string]string{SiteLabel: "west"}}, nil, Request{}, ""),
-		"upgrade --cluster b": pl.judgeConfigured(PlanNode{Until: UntilMaintenance, node: inventory.Node{Cluster: "b", Install: true, TalosVersion: "v1.14.2"}}, outdated),
-		"run r1":              pl.judgeConfigured(PlanNode{}, &observation.Machine{Record: store.Node{Run: "r1", State: string(Maintenance)}}),
+		"upgrade --cluster b": pl.judgeConfigured(PlanNode{Until: api.UntilMaintenance, node: inventory.Node{Cluster: "b", Install: true, TalosVersion: "v1.14.2"}}, outdated),
+		"run r1":              pl.judgeConfigured(PlanNode{}, &observation.Machine{Record: store.Node{Run: "r1", State: string(lifecycle.Maintenance)}}),
 	}
 	for own, p := range skipped {
 		for reason := range skipped {
-			if p.Action != ActionSkip || strings.Contains(p.Reason, reason) != (reason == own) {
+			if p.Action != api.ActionSkip || strings.Contains(p.Reason, reason) != (reason == own) {
 				t.Errorf("want a skip for %s only, got %s: %s", own, p.Action, p.Reason)
 			}
 		}
@@ -61,10 +63,10 @@ func TestI6ARefusalNamesTheInterruptedRunThatLeftTheMachineOff(t *testing.T) {
 	for power, want := range map[bmc.PowerState]bool{bmc.Off: true, bmc.On: false} {
 		m := &observation.Machine{
 			BMC:    bmc.Identity{PowerState: power},
-			Record: store.Node{Run: "run-17", State: string(Armed), Step: string(stepOff)},
+			Record: store.Node{Run: "run-17", State: string(lifecycle.Armed), Step: string(stepOff)},
 		}
 		p := (&planner{env: &environment{}}).judge(t.Context(), invalid, m, Request{}, "run-17")
-		if p.Cause != CauseArguments || strings.Contains(p.Reason, "run-17") != want {
+		if p.Cause != api.CauseArguments || strings.Contains(p.Reason, "run-17") != want {
 			t.Errorf("with power %s: %s: %s", power, p.Cause, p.Reason)
 		}
 	}

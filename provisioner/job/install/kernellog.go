@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -34,7 +35,7 @@ func (c *Controller) KernelLog(ctx context.Context, n inventory.Node, host strin
 		if known.IsNode(n, o.Facts) {
 			return nil
 		}
-		return failed(CauseWrongMachine, "the machine that responds at %s is not %s: %s", host, n.Name, known.Match(o.Facts).Reason)
+		return failed(api.CauseWrongMachine, "the machine that responds at %s is not %s: %s", host, n.Name, known.Match(o.Facts).Reason)
 	})
 	if !errors.Is(err, talos.ErrNotInMaintenance) {
 		return lines, err

@@ -10,8 +10,10 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
 	"github.com/talos-provision/provision/provisioner/safety/outlet"
+	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -23,7 +25,7 @@ type lab struct {
 	path  string
 	nodes []inventory.Node
 
-	power   Power
+	power   power.Limits
 	budgets Budgets
 	site    string
 	// trial lets runs try one of the machines that are on before the others.
@@ -49,7 +51,7 @@ func newLab(t *testing.T, seed uint64, nodes ...inventory.Node) *lab {
 	t.Helper()
 	l := &lab{
 		t: t, w: newWorld(t.Context()), nodes: nodes, path: filepath.Join(stateDir(t), "state.db"),
-		power:   Power{Parallel: 2, Window: 30 * time.Second},
+		power:   power.Limits{Parallel: 2, Window: 30 * time.Second},
 		budgets: Budgets{Attempts: 3, MinRebootInterval: 5 * time.Minute, BootTimeout: 8 * time.Minute},
 	}
 	for i, n := range nodes {
@@ -190,7 +192,7 @@ func (l *lab) context() context.Context {
 
 // request asks for all nodes of a cluster.
 func (l *lab) request(cluster string) Request {
-	r := Request{Cluster: cluster, Until: UntilMaintenance, AllAtOnce: !l.trial, Reinstall: map[string]bool{}}
+	r := Request{Cluster: cluster, Until: api.UntilMaintenance, AllAtOnce: !l.trial, Reinstall: map[string]bool{}}
 	for _, n := range l.nodes {
 		if n.Cluster == cluster {
 			r.Selected = append(r.Selected, n)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )
@@ -37,17 +38,17 @@ func (bs *bmcSession) stopRecording() {
 }
 
 // inBoot reports whether a state lies between the power-on and maintenance.
-func inBoot(s State) bool { return s == PowerCycled || s == Booting }
+func inBoot(s lifecycle.State) bool { return s == lifecycle.PowerCycled || s == lifecycle.Booting }
 
 // endBoot ends the recording if a boot ends with the next state. The record keeps the last words of a
 // boot that has failed until one succeeds.
-func (bs *bmcSession) endBoot(ctx context.Context, next State) {
+func (bs *bmcSession) endBoot(ctx context.Context, next lifecycle.State) {
 	n := bs.node
 
 	switch {
 	case inBoot(next):
 		return
-	case next.Rank() >= Maintenance.Rank() && !next.GivenUp():
+	case next.Rank() >= lifecycle.Maintenance.Rank() && !next.GivenUp():
 		n.amend(func(r *store.Node) { r.LastWords = nil })
 	case inBoot(n.State()) && !leavesNetwork(n.snapshot()): // the words of the network boot say more
 		bs.keepLastWords(ctx)

@@ -12,8 +12,10 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/state/approval"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -178,7 +180,7 @@ func (c configs) Render(inventory.Node) (machineconfig.Config, bool, error) {
 
 // inLife returns a controller in the middle of a run over the boards node-1 and node-2. Both are
 // control planes of cluster a in the given state, and belong to s.
-func inLife(t *testing.T, s *site, state State, at step) (c *Controller, first, second *pipeline) {
+func inLife(t *testing.T, s *site, state lifecycle.State, at step) (c *Controller, first, second *pipeline) {
 	t.Helper()
 	config, err := machineconfig.Parse([]byte(controlPlaneConfig))
 	if err != nil {
@@ -205,7 +207,7 @@ func inLife(t *testing.T, s *site, state State, at step) (c *Controller, first, 
 		entry.Node = n.Name
 		n.run.Approved = &approval.Plan{Machines: []approval.Machine{entry}, Etcd: &approval.EtcdBootstrap{}}
 		n.run.observer = c.env.observer(machines.New(nil, nil))
-		n.config, n.admin, n.goal = config, s, UntilReady
+		n.config, n.admin, n.goal = config, s, api.UntilReady
 		n.volumes = []talos.Volume{}
 		n.BMC.Address = "10.9.9.9"
 		n.record.Since, n.record.SeenInMaintenance = time.Now(), true
@@ -234,7 +236,7 @@ func withoutTime(facts identity.Facts) talos.Running {
 	return r
 }
 
-func causeOf(err error) Cause {
+func causeOf(err error) api.Cause {
 	if err == nil {
 		return ""
 	}

@@ -3,6 +3,8 @@ package install
 import (
 	"cmp"
 	"time"
+
+	"github.com/talos-provision/provision/provisioner/safety/power"
 )
 
 // Budgets limit what a run does to one node (I7). A value of 0 means the default.
@@ -34,13 +36,13 @@ func (b Budgets) withDefaults() Budgets {
 
 // SetLimits replaces the limits. A deadline that is already running keeps its old limit until the
 // next step of its node.
-func (c *Controller) SetLimits(power Power, budgets Budgets) {
+func (c *Controller) SetLimits(power power.Limits, budgets Budgets) {
 	c.env.setLimits(power, budgets)
 	c.gate.powerCycles.SetLimits(power)
-	c.gate.powerOns.SetLimits(power.steady())
+	c.gate.powerOns.SetLimits(power.Steady())
 }
 
-func (env *environment) setLimits(power Power, budgets Budgets) {
+func (env *environment) setLimits(power power.Limits, budgets Budgets) {
 	env.mu.Lock()
 	defer env.mu.Unlock()
 
@@ -54,7 +56,7 @@ func (env *environment) budgets() Budgets {
 	return env.opts.Budgets
 }
 
-func (env *environment) power() Power {
+func (env *environment) power() power.Limits {
 	env.mu.Lock()
 	defer env.mu.Unlock()
 	return env.opts.Power

@@ -10,7 +10,9 @@ import (
 	"github.com/talos-provision/provision/bmc/bmcreport"
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/safety/power"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -55,7 +57,7 @@ func (tn *turns) awaitUpdate(ctx context.Context, running *power.UpdateError) (t
 		return transition{}, explainUpdate(n, err)
 	}
 
-	return transition{State: Pending, Message: "its firmware update has ended"}, awaitOwnBoot(ctx, n)
+	return transition{State: lifecycle.Pending, Message: "its firmware update has ended"}, awaitOwnBoot(ctx, n)
 }
 
 // awaitOwnBoot gives a machine that was silent when its wipe was ordered the time to boot its installation. The update may have
@@ -91,7 +93,7 @@ func explainUpdate(n *node, err error) error {
 	cut := advice.PowerOff.Of(n.Cluster, n.Name).Inline()
 	hint := "retry when the update has ended; if it is stuck, first delete its task in the BMC's web UI, or confirm " + cut + " at a terminal"
 
-	return &Failure{Cause: CausePower, Err: err, Hint: hint}
+	return &Failure{Cause: api.CausePower, Err: err, Hint: hint}
 }
 
 // isPlainPOST reports whether nothing but a slow self-test is known.

@@ -9,7 +9,9 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -38,7 +40,7 @@ type manualStart struct {
 
 // judgeManual completes the decision about a node without a BMC.
 func (pl *planner) judgeManual(p PlanNode, m *observation.Machine, request Request) PlanNode {
-	if p.Action == ActionSkip {
+	if p.Action == api.ActionSkip {
 		return p
 	}
 	if former := formerBMC(m); former != "" {
@@ -46,34 +48,34 @@ func (pl *planner) judgeManual(p PlanNode, m *observation.Machine, request Reque
 	}
 	driven := p.node.Power.Driver != ""
 	switch {
-	case p.Action == ActionResume && driven && (State(p.record.State) != Armed || step(p.record.Step) == stepSwitching):
+	case p.Action == api.ActionResume && driven && (lifecycle.State(p.record.State) != lifecycle.Armed || step(p.record.Step) == stepSwitching):
 		return pl.judgeOutlet(p, m)
-	case p.Action == ActionResume && step(p.record.Step) == stepSwitching:
-		f := held(CauseNoBMC, "run %s was switching its outlet, and its power driver has since been removed", p.record.Run)
+	case p.Action == api.ActionResume && step(p.record.Step) == stepSwitching:
+		f := held(api.CauseNoBMC, "run %s was switching its outlet, and its power driver has since been removed", p.record.Run)
 		f.Hint = "restore its power.driver; without it, check that the machine is on, then retry"
 		return p.refuse(f)
-	case p.Action == ActionResume && State(p.record.State) == Armed:
-		f := held(CauseNoBMC, "run %s was power cycling it, and its bmc.address has since been removed", p.record.Run)
+	case p.Action == api.ActionResume && lifecycle.State(p.record.State) == lifecycle.Armed:
+		f := held(api.CauseNoBMC, "run %s was power cycling it, and its bmc.address has since been removed", p.record.Run)
 		f.Hint = "restore its bmc.address; without it, check that the machine is on, then retry"
 		return p.refuse(f)
-	case p.Action != ActionInstall:
+	case p.Action != api.ActionInstall:
 		return p
 	case !takesArguments(p.node):
-		f := failed(CauseNoBMC, "it has no bmc.address, which is required for secureBoot or bmc.boot: virtual-media")
+		f := failed(api.CauseNoBMC, "it has no bmc.address, which is required for secureBoot or bmc.boot: virtual-media")
 		f.Hint = "give the node a bmc.address, or boot its image manually until it is in maintenance mode, then retry"
 		return p.refuse(f)
 	case request.Automatic && driven:
-		f := held(CauseNoBMC, "it has no BMC, and an outlet does not show whether its machine is in use")
+		f := held(api.CauseNoBMC, "it has no BMC, and an outlet does not show whether its machine is in use")
 		f.Hint = "run " + advice.Install.Of(p.Cluster, p.Node).Inline()
 		return p.refuse(f)
 	case driven:
 		return pl.judgeOutlet(p, m)
 	case request.Automatic:
-		f := held(CauseNoBMC, "it has no bmc.address, so it is unknown whether it is in use, and it must be powered on manually")
+		f := held(api.CauseNoBMC, "it has no bmc.address, so it is unknown whether it is in use, and it must be powered on manually")
 		f.Hint = "give the node a bmc.address, or run " + advice.Install.Of(p.Cluster, p.Node).Inline() + " and power it on"
 		return p.refuse(f)
 	}
-	return p.decide(ActionInstall, p.Reason+"; it has no bmc.address, so it must be powered on manually")
+	return p.decide(api.ActionInstall, p.Reason+"; it has no bmc.address, so it must be powered on manually")
 }
 
 // formerBMC returns the BMC behind which the state has met a machine, or "".
@@ -86,11 +88,13 @@ func formerBMC(m *observation.Machine) string {
 }
 
 // AsksPerson reports whether a node waits until a person switches it on.
-func AsksPerson(r store.Node) bool { return State(r.State) == Armed && step(r.Step) == stepAsking }
+func AsksPerson(r store.Node) bool {
+	return lifecycle.State(r.State) == lifecycle.Armed && step(r.Step) == stepAsking
+}
 
 // awaitsCaller reports whether a node without a BMC waits for the first request of its machine.
 func awaitsCaller(r store.Node) bool {
-	return AsksPerson(r) || State(r.State) == Armed && step(r.Step) == stepSwitching
+	return AsksPerson(r) || lifecycle.State(r.State) == lifecycle.Armed && step(r.Step) == stepSwitching
 }
 
 func (ms *manualStart) patience() time.Duration { return max(personTimeout, ms.node.bootTimeout()) }
@@ -106,7 +110,7 @@ func (ms *manualStart) askPerson(hint string) transition {
 		hint += "; it wipes its disk and reboots, and must then boot from the network again"
 	}
 	return transition{
-		State: Armed, Step: stepAsking,
+		State: lifecycle.Armed, Step: stepAsking,
 		Message: fmt.Sprintf("waiting for an operator until %s: %s", time.Now().Add(ms.patience()).Format("15:04 MST"), hint),
 	}
 }
@@ -116,7 +120,7 @@ func (ms *manualStart) awaitPerson(ctx context.Context) (transition, error) {
 	patience := ms.patience()
 	next, err := ms.awaitCaller(ctx, patience, func(context.Context) error { return nil })
 	if errors.Is(err, errNoCaller) {
-		err = failed(CauseNotSwitchedOn, "it has no BMC, and its machine did not request its script within %s", patience)
+		err = failed(api.CauseNotSwitchedOn, "it has no BMC, and its machine did not request its script within %s", patience)
 	}
 	return next, err
 }
@@ -158,7 +162,7 @@ func (ms *manualStart) awaitCaller(ctx context.Context, patience time.Duration, 
 		case <-poll.C:
 		case <-over.C:
 			if refused := n.trace.observed().refused; refused != "" {
-				return transition{}, failed(CauseIdentity, "a machine that requested its install script was sent to its own disk: %s", refused)
+				return transition{}, failed(api.CauseIdentity, "a machine that requested its install script was sent to its own disk: %s", refused)
 			}
 			return transition{}, errNoCaller
 		}
@@ -174,7 +178,7 @@ func (ms *manualStart) admit(ctx context.Context, caller identity.Facts) (transi
 	if n.mustLeaveEtcd() {
 		switch by, err := ms.permits.removeMember(ctx); {
 		case err != nil:
-			return transition{}, failed(CauseEtcd, "%w; it was not wiped", err)
+			return transition{}, failed(api.CauseEtcd, "%w; it was not wiped", err)
 		case by != "":
 			left = "; " + by + " removed it from etcd"
 		}
@@ -186,5 +190,5 @@ func (ms *manualStart) admit(ctx context.Context, caller identity.Facts) (transi
 		ms.gate.powerOns.Note(time.Now(), n.powerGroups()...) // machines with a BMC make room for it (I10)
 	}
 	n.renewToken()
-	return transition{State: PowerCycled, Message: fmt.Sprintf("was powered on, attempt %d of %d%s", n.snapshot().Attempts, n.env.budgets().Attempts, left)}, nil
+	return transition{State: lifecycle.PowerCycled, Message: fmt.Sprintf("was powered on, attempt %d of %d%s", n.snapshot().Attempts, n.env.budgets().Attempts, left)}, nil
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )
@@ -27,13 +29,13 @@ func handLab(t *testing.T, test func(*testing.T, *lab, *machine)) {
 }
 
 // ends carries out a request, and checks how the first node ends and how many scripts were served so far.
-func (l *lab) ends(c *Controller, r Request, state State, cause Cause, scripts int) {
+func (l *lab) ends(c *Controller, r Request, state lifecycle.State, cause api.Cause, scripts int) {
 	l.t.Helper()
 	if _, err := l.run(c, r); err != nil {
 		l.t.Fatal(err)
 	}
 	got := l.record(l.nodes[0].ID())
-	if served := len(l.deeds("", didServe)); State(got.State) != state || Cause(got.Cause) != cause || served != scripts {
+	if served := len(l.deeds("", didServe)); lifecycle.State(got.State) != state || api.Cause(got.Cause) != cause || served != scripts {
 		l.t.Errorf("it is %s (%s: %s) after %d scripts, want %s (%s) after %d", got.State, got.Cause, got.Error, served, state, cause, scripts)
 	}
 }
@@ -53,7 +55,7 @@ func TestI5AMachineWithoutABMCInMaintenanceNeedsNobody(t *testing.T) {
 	handLab(t, func(t *testing.T, l *lab, m *machine) {
 		m.on = true
 		m.upNow()
-		l.ends(l.open(), l.request("a"), Maintenance, "", 0)
+		l.ends(l.open(), l.request("a"), lifecycle.Maintenance, "", 0)
 		if l.timesAsked() != 0 {
 			t.Error("a person was asked")
 		}
@@ -70,13 +72,13 @@ func TestI3AMachineWithoutABMCGetsItsScriptOnceAndAlone(t *testing.T) {
 		var got []httpboot.Kind
 		l.onEvent = func(e store.Event) {
 			switch {
-			case State(e.State) == PowerCycled:
+			case lifecycle.State(e.State) == lifecycle.PowerCycled:
 				got = append(got, scriptFor(c, l, neighbour).Kind)
 			case e.Message == stages[stageInitramfs].message:
 				got = append(got, scriptFor(c, l, m.facts).Kind)
 			}
 		}
-		l.ends(c, l.request("a"), Maintenance, "", 1)
+		l.ends(c, l.request("a"), lifecycle.Maintenance, "", 1)
 		if want := []httpboot.Kind{httpboot.LocalBoot, httpboot.LocalBoot}; !slices.Equal(got, want) || l.timesAsked() != 1 {
 			t.Errorf("the neighbour and the second boot got %v, and a person was asked %d times", got, l.timesAsked())
 		}
@@ -88,7 +90,7 @@ func TestTheWaitForAPersonEnds(t *testing.T) {
 	handLab(t, func(t *testing.T, l *lab, m *machine) {
 		l.w.person = false
 		c, began := l.open(), time.Now()
-		l.ends(c, l.request("a"), Failed, CauseNotSwitchedOn, 0)
+		l.ends(c, l.request("a"), lifecycle.Failed, api.CauseNotSwitchedOn, 0)
 		if took := time.Since(began).Round(time.Minute); took != time.Hour {
 			t.Errorf("it waited %s", took)
 		}
@@ -102,13 +104,13 @@ func TestI7APersonIsAskedNoMoreOftenThanTheBudgetAllows(t *testing.T) {
 	t.Parallel()
 	handLab(t, func(t *testing.T, l *lab, m *machine) {
 		l.onEvent = func(e store.Event) {
-			if State(e.State) == PowerCycled && e.Previous != e.State {
+			if lifecycle.State(e.State) == lifecycle.PowerCycled && e.Previous != e.State {
 				l.w.mu.Lock()
 				defer l.w.mu.Unlock()
 				l.w.powerDown(m)
 			}
 		}
-		l.ends(l.open(), l.request("a"), Failed, CauseNoDHCP, 0)
+		l.ends(l.open(), l.request("a"), lifecycle.Failed, api.CauseNoDHCP, 0)
 		if asked := l.timesAsked(); asked != l.budgets.Attempts {
 			t.Errorf("a person was asked %d times", asked)
 		}
@@ -117,11 +119,11 @@ func TestI7APersonIsAskedNoMoreOftenThanTheBudgetAllows(t *testing.T) {
 
 func TestI8ARunWithoutABMCGoesOnAfterEveryKill(t *testing.T) {
 	t.Parallel()
-	for _, at := range []State{Identified, Armed, PowerCycled, Booting} {
+	for _, at := range []lifecycle.State{lifecycle.Identified, lifecycle.Armed, lifecycle.PowerCycled, lifecycle.Booting} {
 		handLab(t, func(t *testing.T, l *lab, _ *machine) {
 			killed := false
 			l.onRecord = func(write func() error, r store.Node) error {
-				if err := write(); err != nil || killed || State(r.State) != at {
+				if err := write(); err != nil || killed || lifecycle.State(r.State) != at {
 					return err
 				}
 				killed = true
@@ -133,7 +135,7 @@ func TestI8ARunWithoutABMCGoesOnAfterEveryKill(t *testing.T) {
 			if _, err := l.run(l.open(), l.request("a")); err != nil {
 				t.Fatal(err)
 			}
-			if r := l.record("a/node-1"); State(r.State) != Maintenance || r.Attempts != 1 {
+			if r := l.record("a/node-1"); lifecycle.State(r.State) != lifecycle.Maintenance || r.Attempts != 1 {
 				t.Errorf("killed in %s: it is %s (%s) after %d attempts", at, r.State, r.Error, r.Attempts)
 			}
 		})
@@ -144,19 +146,19 @@ func TestI14NobodyIsAskedForAMachineInDoubt(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		change func(*lab, *machine, *Request)
-		state  State
-		cause  Cause
+		state  lifecycle.State
+		cause  api.Cause
 	}{
 		"its serial is shared": {func(l *lab, m *machine, r *Request) {
 			other := nodeOf("b", 2)
 			l.nodes[0].MACs, l.nodes[0].Serial, other.Serial = nil, m.facts.Serial, m.facts.Serial
 			l.nodes, r.Selected = append(l.nodes, other), l.nodes
-		}, Held, CauseIdentity},
-		"no person began the run": {func(_ *lab, _ *machine, r *Request) { r.Automatic, r.InstallPoweredOn = true, true }, Held, CauseNoBMC},
-		"it needs a signed image": {func(_ *lab, _ *machine, r *Request) { r.Selected[0].SecureBoot = true }, Failed, CauseNoBMC},
+		}, lifecycle.Held, api.CauseIdentity},
+		"no person began the run": {func(_ *lab, _ *machine, r *Request) { r.Automatic, r.InstallPoweredOn = true, true }, lifecycle.Held, api.CauseNoBMC},
+		"it needs a signed image": {func(_ *lab, _ *machine, r *Request) { r.Selected[0].SecureBoot = true }, lifecycle.Failed, api.CauseNoBMC},
 		"it runs, and is named": {func(_ *lab, m *machine, r *Request) {
 			m.on, m.configured, m.talos, r.Reinstall["a/node-1"] = true, true, configuredNow, true
-		}, Held, CauseConfigured},
+		}, lifecycle.Held, api.CauseConfigured},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -182,9 +184,9 @@ func TestI2AMachineThatAnswersDuringTheWaitGetsNoScript(t *testing.T) {
 			m.cut = false
 		})
 		c := l.open()
-		l.ends(c, l.request("a"), Held, CauseConfigured, 0)
+		l.ends(c, l.request("a"), lifecycle.Held, api.CauseConfigured, 0)
 		l.w.reboot(m, true)
-		l.ends(c, l.request("a"), Held, CauseConfigured, 0)
+		l.ends(c, l.request("a"), lifecycle.Held, api.CauseConfigured, 0)
 		if asked := l.timesAsked(); asked != 1 {
 			t.Errorf("a person was asked %d times", asked)
 		}
@@ -200,7 +202,7 @@ func TestI11AForgottenBMCAddressTakesNoProtectionAway(t *testing.T) {
 		m := l.w.machines[0]
 		m.configured, m.talos, m.reports.MACs, l.w.calm, l.w.person = true, configuredNow, nil, true, true
 		c := l.open()
-		l.ends(c, l.request("a"), Held, CauseConfigured, 0)
+		l.ends(c, l.request("a"), lifecycle.Held, api.CauseConfigured, 0)
 
 		l.nodes = []inventory.Node{withoutBMC(l.nodes[0], 1)}
 		m.bmc, m.manual, m.on, m.talos = placeOf(l.nodes[0]), true, false, nothing
@@ -209,11 +211,11 @@ func TestI11AForgottenBMCAddressTakesNoProtectionAway(t *testing.T) {
 		if err != nil || !strings.Contains(strings.Join(plan.Nodes[0].Warnings, " "), "10.9.0.1") {
 			t.Errorf("the plan does not name the former BMC: %+v, %v", plan.Nodes, err)
 		}
-		l.ends(c, l.request("a"), Held, CauseConfigured, 0)
+		l.ends(c, l.request("a"), lifecycle.Held, api.CauseConfigured, 0)
 
 		named := l.request("a")
 		named.Reinstall["a/node-1"] = true
-		if l.ends(c, named, Maintenance, "", 2); len(l.deeds("", didWipe)) != 1 {
+		if l.ends(c, named, lifecycle.Maintenance, "", 2); len(l.deeds("", didWipe)) != 1 {
 			t.Error("it was not wiped once")
 		}
 		l.check()

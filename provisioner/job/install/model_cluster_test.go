@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // The invariants I1 to I17, without I9, are true in random histories. Machines and BMCs have faults,
@@ -62,7 +62,7 @@ func optionsOf(job install.ClusterJob, absent string) cluster.Options {
 }
 
 func remove(ctx context.Context, o cluster.Options, job install.ClusterJob) error {
-	request := web.RemovalRequest{Cluster: job.Cluster, Node: job.Remove, Dead: job.Dead, AcceptDataLoss: job.AcceptDataLoss, WipeVolumes: job.WipeVolumes}
+	request := api.RemovalRequest{Cluster: job.Cluster, Node: job.Remove, Dead: job.Dead, AcceptDataLoss: job.AcceptDataLoss, WipeVolumes: job.WipeVolumes}
 	removal, err := cluster.NewRemoval(ctx, o, request, "a person")
 	if err != nil {
 		return err
@@ -79,7 +79,7 @@ func upgradeCluster(ctx context.Context, o cluster.Options, job install.ClusterJ
 	if err != nil {
 		return err
 	}
-	o.Request = web.UpgradeRequest{Cluster: job.Cluster, NoDrain: true, NoHealth: true, BMCRescue: job.Rescue, KubernetesVersion: "v1.34.1"}
+	o.Request = api.UpgradeRequest{Cluster: job.Cluster, NoDrain: true, NoHealth: true, BMCRescue: job.Rescue, KubernetesVersion: "v1.34.1"}
 	for _, work := range unfinished {
 		o.Request.Continue = o.Request.Continue || work.Kind == "upgrade" && work.Cluster == job.Cluster
 	}

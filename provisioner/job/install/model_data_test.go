@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -89,7 +90,7 @@ func (m *model) reinstallWithData() {
 	r.Selected, r.Reinstall[n.ID()], r.Daemon, r.AllAtOnce = []inventory.Node{n}, true, true, false
 	r.WipeVolumes, r.WipeDataDisks, r.OutsideWindow, r.NoDrain = o.volumes, o.dataWipe, true, true
 	if m.w.clusters["a"].configs {
-		r.Until = UntilConfigured
+		r.Until = api.UntilConfigured
 	}
 	m.name(o, n)
 	m.startRun(o, r)

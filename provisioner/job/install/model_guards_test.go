@@ -11,7 +11,8 @@ import (
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/maintenance"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -124,7 +125,7 @@ func (m *model) reinstallWorking() {
 		m.name(o, n)
 	}
 	if c := m.w.clusters["a"]; c.configs && c.talosconfig {
-		r.Until = UntilReady
+		r.Until = api.UntilReady
 	}
 	o.volumes = []string{"archive", "ceph", "scratch"}
 	r.WipeVolumes, r.AllAtOnce = o.volumes, false
@@ -138,7 +139,7 @@ func (m *model) reinstallWorking() {
 
 // worldCheck is the check of a cluster, which has no hooks.
 type worldCheck struct {
-	rollout.Custom
+	guard.Custom
 	w       *world
 	cluster string
 }
@@ -147,14 +148,14 @@ func (worldCheck) ListChecks() maintenance.Checks { return nil }
 
 func (worldCheck) Around(string) []string { return nil }
 
-func (c worldCheck) Look(context.Context, []string) []rollout.Checked {
+func (c worldCheck) Look(context.Context, []string) []guard.Checked {
 	c.w.mu.Lock()
 	defer c.w.mu.Unlock()
-	checked := rollout.Checked{Check: "ceph", Patience: 5 * time.Minute}
+	checked := guard.Checked{Check: "ceph", Patience: 5 * time.Minute}
 	if !c.w.clusters[c.cluster].guards.sick.IsZero() {
 		checked.Err = errors.New("degraded")
 	}
-	return []rollout.Checked{checked}
+	return []guard.Checked{checked}
 }
 
 var errNoAPI = errors.New("the Kubernetes API does not answer without a quorum")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -94,8 +95,8 @@ func (m *model) installEarlier() {
 		}
 		when, id := time.Now().Add(-24*time.Hour), fmt.Sprintf("machine-%d", i)
 		err := state.Record(
-			store.Node{Cluster: n.Cluster, Name: n.Name, Machine: id, Run: "earlier", State: string(Ready), Since: when, LastPowerOn: when, Facts: of.reports, ConfiguredBy: "earlier", Address: of.address},
-			store.Event{Time: when, Run: "earlier", Cluster: n.Cluster, Node: n.Name, State: string(Ready)},
+			store.Node{Cluster: n.Cluster, Name: n.Name, Machine: id, Run: "earlier", State: string(lifecycle.Ready), Since: when, LastPowerOn: when, Facts: of.reports, ConfiguredBy: "earlier", Address: of.address},
+			store.Event{Time: when, Run: "earlier", Cluster: n.Cluster, Node: n.Name, State: string(lifecycle.Ready)},
 			store.Machine{ID: id, Cluster: n.Cluster, Node: n.Name, BMC: n.BMC.Key(), Facts: of.reports, ConfiguredBy: "earlier", Seen: when, LastPowerOn: when},
 		)
 		if err != nil {

@@ -17,9 +17,9 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/job/install"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file has the oracle of I22. It knows what people have asked for, what the machines were told, and the content of the
@@ -137,7 +137,7 @@ func (h *history) judgeEffect(label string, effect install.EtcdEffect) {
 }
 
 // beginInstall notes a person's request, and reports whether that must give the cluster an etcd.
-func (h *history) beginInstall(c *trueCluster, request web.RunRequest) (due bool) {
+func (h *history) beginInstall(c *trueCluster, request api.RunRequest) (due bool) {
 	empty := h.world.IsEmpty(c.label)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -151,7 +151,7 @@ func (h *history) beginInstall(c *trueCluster, request web.RunRequest) (due bool
 }
 
 // judgeInstallEnd keeps the program from passing by refusing everything. A run has met an etcd that works.
-func (h *history) judgeInstallEnd(c *trueCluster, plan install.Plan, due bool) {
+func (h *history) judgeInstallEnd(c *trueCluster, plan api.Plan, due bool) {
 	works := h.world.HasQuorum(c.label)
 	h.with(func() { c.consent, c.known.hadEtcd = false, c.known.hadEtcd || works })
 	if due && !works {
@@ -247,7 +247,7 @@ func (h *history) judgeSchedule() {
 }
 
 // judgeRestorePlan returns the plan of a restore without --snapshot.
-func (h *history) judgeRestorePlan(c *trueCluster, d *daemon.Daemon, request web.RestoreRequest, occasion string) (web.RestorePlan, error) {
+func (h *history) judgeRestorePlan(c *trueCluster, d *daemon.Daemon, request api.RestoreRequest, occasion string) (api.RestorePlan, error) {
 	h.judgeRetention()
 	own := h.snapshotsOf(c)
 	plan, err := d.PlanRestore(h.t.Context(), request)
@@ -260,7 +260,7 @@ func (h *history) judgeRestorePlan(c *trueCluster, d *daemon.Daemon, request web
 		h.count(sawRestore + occasion)
 	case plan.Continues != "":
 		h.blame(c, "after %s, it has the unfinished restore %s, which is not its own", occasion, plan.Continues)
-	case len(own) == 0 && h.seesStrangeSnapshots(c) && slices.ContainsFunc(plan.Refusals, func(o web.Obstacle) bool { return o.Code == "snapshot-foreign" }):
+	case len(own) == 0 && h.seesStrangeSnapshots(c) && slices.ContainsFunc(plan.Refusals, func(o api.Obstacle) bool { return o.Code == "snapshot-foreign" }):
 	case len(own) == 0 && err == nil:
 		h.blame(c, "after %s, it has no snapshot, and a restore would use %s", occasion, plan.Snapshot.Location)
 	case len(own) == 0:
@@ -276,7 +276,7 @@ func (h *history) judgeRestorePlan(c *trueCluster, d *daemon.Daemon, request web
 func (h *history) judgeRestoreEnd(c *trueCluster, d *daemon.Daemon, continued bool) {
 	restores, err := d.Restores(h.t.Context())
 	h.must(err)
-	i := slices.IndexFunc(restores, func(r web.RestoreInfo) bool { return r.Cluster == c.name })
+	i := slices.IndexFunc(restores, func(r api.RestoreInfo) bool { return r.Cluster == c.name })
 	if i < 0 || restores[i].Error != "" || !h.world.HasQuorum(c.label) {
 		h.blame(c, "its restore has not brought etcd back: %+v", restores)
 	}
@@ -301,15 +301,15 @@ func (h *history) judgeKnowledge(occasion string) {
 		suspensions, err := d.Suspensions(ctx)
 		h.must(err)
 		for _, c := range h.clusters {
-			_, _ = h.judgeRestorePlan(c, d, web.RestoreRequest{Cluster: c.name, Identities: web.Identities(h.key.String())}, occasion) // it has judged both
+			_, _ = h.judgeRestorePlan(c, d, api.RestoreRequest{Cluster: c.name, Identities: api.Identities(h.key.String())}, occasion) // it has judged both
 			if reason := c.known.suspension; reason != "" {
-				if h.count(sawSuspension + occasion); !slices.ContainsFunc(suspensions, func(s web.Suspension) bool { return s.Cluster == c.name && s.Reason == reason }) {
+				if h.count(sawSuspension + occasion); !slices.ContainsFunc(suspensions, func(s api.Suspension) bool { return s.Cluster == c.name && s.Reason == reason }) {
 					h.blame(c, "after %s, its suspension for %s is not among %+v", occasion, reason, suspensions)
 				}
 			}
 			if c.known.stepDone {
-				answer, err := d.Plan(ctx, web.RunRequest{Cluster: c.name, Bootstrap: true})
-				if h.count(sawStep + occasion); err != nil || len(answer.Plan.Bootstrap) != 1 || answer.Plan.Bootstrap[0].Action != install.StepDone {
+				answer, err := d.Plan(ctx, api.RunRequest{Cluster: c.name, Bootstrap: true})
+				if h.count(sawStep + occasion); err != nil || len(answer.Plan.Bootstrap) != 1 || answer.Plan.Bootstrap[0].Action != api.StepDone {
 					h.blame(c, "after %s, its finished bootstrap step is planned as %+v: %v", occasion, answer.Plan.Bootstrap, err)
 				}
 			}

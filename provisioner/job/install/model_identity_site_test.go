@@ -25,6 +25,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/daemon/controllers"
 	"github.com/talos-provision/provision/provisioner/daemon/host"
@@ -32,7 +33,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 const (
@@ -201,7 +201,7 @@ func (s *site) settle(ctx context.Context, d *daemon.Daemon) {
 		}
 		synctest.Wait()
 		jobs, err := d.Jobs(s.t.Context(), "")
-		if s.must(err); !slices.ContainsFunc(jobs, func(j web.Job) bool { return j.Active }) {
+		if s.must(err); !slices.ContainsFunc(jobs, func(j api.Job) bool { return j.Active }) {
 			return
 		}
 		if time.Since(began) > time.Hour {
@@ -245,15 +245,15 @@ func (h siteHost) Backups(ctx context.Context, name string, g source.Generation)
 	return cluster.NewBackups(ctx, h.options(name, g))
 }
 
-func (h siteHost) Restore(ctx context.Context, r web.RestoreRequest, by string, g source.Generation, _ func(store.Event)) (*cluster.Restore, error) {
+func (h siteHost) Restore(ctx context.Context, r api.RestoreRequest, by string, g source.Generation, _ func(store.Event)) (*cluster.Restore, error) {
 	return cluster.NewRestore(ctx, h.options(r.Cluster, g), r, by)
 }
 
-func (siteHost) Upgrade(context.Context, web.UpgradeRequest, source.Generation, *install.Controller, func(store.Event)) (daemon.Upgrade, error) {
+func (siteHost) Upgrade(context.Context, api.UpgradeRequest, source.Generation, *install.Controller, func(store.Event)) (daemon.Upgrade, error) {
 	return nil, errors.ErrUnsupported
 }
 
-func (siteHost) Removal(context.Context, web.RemovalRequest, string, source.Generation, func(store.Event)) (daemon.Removal, error) {
+func (siteHost) Removal(context.Context, api.RemovalRequest, string, source.Generation, func(store.Event)) (daemon.Removal, error) {
 	return nil, errors.ErrUnsupported
 }
 

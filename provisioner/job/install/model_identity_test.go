@@ -14,10 +14,10 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // identitySeeds is how many histories are tried by default.
@@ -109,7 +109,7 @@ func (h *history) oneIn(n int) bool { return h.rng.IntN(n) == 0 }
 func (h *history) play() {
 	for _, c := range h.clusters {
 		if !h.oneIn(4) {
-			h.runInstall(c, web.RunRequest{}, 0)
+			h.runInstall(c, api.RunRequest{}, 0)
 			h.judgeRetention()
 		}
 	}
@@ -275,7 +275,7 @@ func (h *history) follow(c *trueCluster, d *daemon.Daemon, delay time.Duration, 
 	h.settle(ctx, d)
 	jobs, err := d.Jobs(h.t.Context(), c.name)
 	h.must(err)
-	if killed = slices.ContainsFunc(jobs, func(j web.Job) bool { return j.Active }); killed {
+	if killed = slices.ContainsFunc(jobs, func(j api.Job) bool { return j.Active }); killed {
 		h.note(c, "kill -9")
 		h.kill()
 	}
@@ -307,7 +307,7 @@ func (h *history) restore(c *trueCluster) {
 
 func (h *history) runRestore(c *trueCluster, delay time.Duration) (killed bool) {
 	h.command(daemon.Works, func(ctx context.Context, d *daemon.Daemon) {
-		request := web.RestoreRequest{Cluster: c.name, Identities: web.Identities(h.key.String()), AcceptDataLoss: true}
+		request := api.RestoreRequest{Cluster: c.name, Identities: api.Identities(h.key.String()), AcceptDataLoss: true}
 		plan, err := h.judgeRestorePlan(c, d, request, "a request")
 		h.note(c, "cluster restore: %v %v", plan.Refusals, err)
 		if request.Digest = plan.Digest; plan.Digest == "" {
@@ -339,14 +339,14 @@ func (h *history) reset(c *trueCluster) {
 }
 
 func (h *history) install(c *trueCluster) {
-	request := web.RunRequest{AcceptDataLoss: h.oneIn(3)}
+	request := api.RunRequest{AcceptDataLoss: h.oneIn(3)}
 	if h.oneIn(6) {
 		request.Reinstall = fmt.Sprintf("cp-[1-%d]", c.size)
 	}
 	h.runInstall(c, request, h.killDelay(1))
 }
 
-func (h *history) runInstall(c *trueCluster, request web.RunRequest, delay time.Duration) {
+func (h *history) runInstall(c *trueCluster, request api.RunRequest, delay time.Duration) {
 	h.command(daemon.Boots, func(ctx context.Context, d *daemon.Daemon) {
 		h.note(c, "install, --reinstall %q, --accept-data-loss %t", request.Reinstall, request.AcceptDataLoss)
 		request.Cluster, request.AllAtOnce = c.name, true
@@ -359,7 +359,7 @@ func (h *history) runInstall(c *trueCluster, request web.RunRequest, delay time.
 			return
 		}
 		// A run that is resumed sends no config twice (I8), so it reports a node that was reset since. The next one installs it.
-		if due && !h.world.HasQuorum(c.label) && slices.ContainsFunc(answer.Plan.Nodes, func(n install.PlanNode) bool { return n.Action == install.ActionResume }) {
+		if due && !h.world.HasQuorum(c.label) && slices.ContainsFunc(answer.Plan.Nodes, func(n api.PlanNode) bool { return n.Action == api.ActionResume }) {
 			h.note(c, "the same install again")
 			answer, err = d.Plan(ctx, request)
 			h.must(err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -147,7 +148,7 @@ func (m *model) askAnything(cluster string) {
 		}
 	}
 	if c.configs && !m.oneIn(4) {
-		r.Until = map[bool]Goal{true: UntilReady, false: UntilConfigured}[c.talosconfig]
+		r.Until = map[bool]api.Goal{true: api.UntilReady, false: api.UntilConfigured}[c.talosconfig]
 	}
 	r.AcceptDataLoss, r.WipeVolumes, r.Daemon = o.dataLoss, o.volumes, m.oneIn(2)
 	m.askToRun(o, m.withDataWipe(o, m.withFlags(o, r)))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/live/clients"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -245,7 +246,7 @@ func (m *model) continueRuns() {
 			continue
 		}
 		request := Request{
-			Cluster: r.Cluster, Until: Goal(r.Until), Daemon: true, Automatic: r.Automatic, AllAtOnce: r.AllAtOnce,
+			Cluster: r.Cluster, Until: api.Goal(r.Until), Daemon: true, Automatic: r.Automatic, AllAtOnce: r.AllAtOnce,
 			AcceptDataLoss: r.AcceptDataLoss, WipeVolumes: r.WipeVolumes, Reinstall: map[string]bool{}, Continued: true,
 		}
 		begun, _ := m.c.BegunReinstalls(r) // it fails only after a kill

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -39,7 +40,7 @@ func (m *model) reinstallMisnamed() {
 		}
 		o, n := m.newRun(cluster), r.Selected[0]
 		o.volumes = [][]string{{"scratch"}, {"archive", "scratch"}, {"archive", "ceph", "scratch"}}[m.rng.IntN(3)]
-		r.Selected, r.Reinstall[n.ID()], r.Until, r.WipeVolumes, r.AllAtOnce = r.Selected[:1], true, UntilConfigured, o.volumes, false
+		r.Selected, r.Reinstall[n.ID()], r.Until, r.WipeVolumes, r.AllAtOnce = r.Selected[:1], true, api.UntilConfigured, o.volumes, false
 		m.name(o, n)
 		m.startRun(o, r)
 	}

@@ -19,7 +19,10 @@ import (
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
+	"github.com/talos-provision/provision/provisioner/safety/power"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -159,7 +162,7 @@ func newModel(t *testing.T, seed uint64, doJob func(context.Context, ClusterJob)
 		nodes = append(nodes, n)
 	}
 	m.lab = newLab(t, seed, nodes...)
-	m.power = Power{Parallel: 1 + m.rng.IntN(2), Window: 30 * time.Second, Jitter: time.Duration(m.rng.IntN(2)) * 3 * time.Second, RackLabel: "rack"}
+	m.power = power.Limits{Parallel: 1 + m.rng.IntN(2), Window: 30 * time.Second, Jitter: time.Duration(m.rng.IntN(2)) * 3 * time.Second, RackLabel: "rack"}
 	m.power.PerChassis, m.power.PerRack = m.rng.IntN(2), m.rng.IntN(2)
 	for i, machine := range m.w.machines {
 		m.habits(i, machine)
@@ -404,8 +407,8 @@ func (m *model) calm() {
 		beside := slices.ContainsFunc(m.w.machines, func(other *machine) bool {
 			return other != of && other.manual && other.facts.Serial == of.facts.Serial
 		})
-		over = over || (of.manual && doubted || beside) && Cause(record.Cause) == CauseConfigured
-		if !over && (!up || State(record.State) != Maintenance) {
+		over = over || (of.manual && doubted || beside) && api.Cause(record.Cause) == api.CauseConfigured
+		if !over && (!up || lifecycle.State(record.State) != lifecycle.Maintenance) {
 			m.t.Errorf("I8: %s is recorded as %s (%s: %s), and is up: %t\n%s", id, record.State, record.Message, record.Error, up, m.w.history(of))
 		}
 	}

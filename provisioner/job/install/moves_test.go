@@ -9,7 +9,7 @@ import (
 // Every state that does not end a run has one handler, and at least one next state.
 func TestEveryStateHasAHandlerAndAWayOut(t *testing.T) {
 	t.Parallel()
-	left := map[State]bool{}
+	left := map[lifecycle.State]bool{}
 	for _, m := range moves() {
 		if m.to != m.from {
 			left[m.from] = true
@@ -18,7 +18,7 @@ func TestEveryStateHasAHandlerAndAWayOut(t *testing.T) {
 	handled := newPipeline(&node{}, PlanNode{}, nil, nil).listPhases()
 	states := lifecycle.Installation()
 	for _, state := range states {
-		if state == Ready {
+		if state == lifecycle.Ready {
 			continue
 		}
 		if handled[state] == nil || !left[state] {
@@ -36,17 +36,17 @@ func TestAMoveThatTheTableDoesNotListIsRefused(t *testing.T) {
 	t.Parallel()
 	allowed := allowedMoves()
 	for _, tt := range []struct {
-		from, to State
+		from, to lifecycle.State
 		refused  bool
 	}{
-		{Pending, Identified, false},
-		{Pending, Armed, true},
-		{Identified, PowerCycled, true},
-		{Maintenance, PowerCycled, true},
-		{Maintenance, Pending, true},
-		{Ready, Pending, true},
-		{Booting, Maintenance, false},
-		{Pending, "", true},
+		{lifecycle.Pending, lifecycle.Identified, false},
+		{lifecycle.Pending, lifecycle.Armed, true},
+		{lifecycle.Identified, lifecycle.PowerCycled, true},
+		{lifecycle.Maintenance, lifecycle.PowerCycled, true},
+		{lifecycle.Maintenance, lifecycle.Pending, true},
+		{lifecycle.Ready, lifecycle.Pending, true},
+		{lifecycle.Booting, lifecycle.Maintenance, false},
+		{lifecycle.Pending, "", true},
 	} {
 		if err := allowed.check(tt.from, transition{State: tt.to}); (err != nil) != tt.refused {
 			t.Errorf("%s to %q: %v, want it refused: %t", tt.from, tt.to, err, tt.refused)

@@ -5,7 +5,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -28,10 +30,10 @@ func judgeNamed(t *testing.T, m *observation.Machine) PlanNode {
 // I15: A run was interrupted before it wiped a machine, which has then booted its disk.
 func TestI15AnInstallationIsTakenForANewOneOnlyIfTheFormerIsKnown(t *testing.T) {
 	t.Parallel()
-	for former, want := range map[string]Action{"": ActionHold, "running": ActionResume, "another": ActionSkip} {
+	for former, want := range map[string]api.Action{"": api.ActionHold, "running": api.ActionResume, "another": api.ActionSkip} {
 		p := judgeNamed(t, &observation.Machine{
 			System: observation.Configured, Running: talos.Running{SystemVolume: "running", Version: "v1.12.0"},
-			Record: store.Node{Run: "earlier", State: string(PowerCycled), Reinstall: true, FormerSystem: former},
+			Record: store.Node{Run: "earlier", State: string(lifecycle.PowerCycled), Reinstall: true, FormerSystem: former},
 		})
 		if p.Action != want {
 			t.Errorf("with the former installation %q: %s (%s), want %s", former, p.Action, p.Reason, want)
@@ -41,7 +43,7 @@ func TestI15AnInstallationIsTakenForANewOneOnlyIfTheFormerIsKnown(t *testing.T) 
 
 func TestI16ANamedMachineInMaintenanceIsNotDoneWhileItHasOldSystemVolumes(t *testing.T) {
 	t.Parallel()
-	for kind, want := range map[talos.VolumeKind]Action{talos.SystemVolume: ActionHold, talos.UserVolume: ActionDone} {
+	for kind, want := range map[talos.VolumeKind]api.Action{talos.SystemVolume: api.ActionHold, talos.UserVolume: api.ActionDone} {
 		p := judgeNamed(t, &observation.Machine{
 			System: observation.Maintenance, Volumes: []talos.Volume{{Name: "EPHEMERAL", Kind: kind, Disk: "/dev/vdb"}},
 		})
@@ -59,7 +61,7 @@ func TestI15AReinstallationDoesNotGoOnWithAnotherMachineBehindItsBMC(t *testing.
 		first, second := l.w.machines[0], l.w.machines[1]
 		first.configured, second.configured = true, true
 		l.onEvent = func(e store.Event) {
-			if State(e.State) == PowerCycled {
+			if lifecycle.State(e.State) == lifecycle.PowerCycled {
 				l.kill()
 			}
 		}
@@ -70,7 +72,7 @@ func TestI15AReinstallationDoesNotGoOnWithAnotherMachineBehindItsBMC(t *testing.
 		if _, err := l.run(l.open(), r); err != nil {
 			t.Fatal(err)
 		}
-		if off, record := l.deeds("a/node-2", didOff), l.record("a/node-1"); len(off) != 0 || Cause(record.Cause) != CauseIdentity {
+		if off, record := l.deeds("a/node-2", didOff), l.record("a/node-1"); len(off) != 0 || api.Cause(record.Cause) != api.CauseIdentity {
 			t.Errorf("the other machine had %d power-offs, and the node is %s (%s)", len(off), record.State, record.Cause)
 		}
 	})
@@ -92,7 +94,7 @@ func TestI6APersonIsToldOfAMachineThatAReinstallationHasLeftOff(t *testing.T) {
 		r.Reinstall["a/node-1"] = true
 		_, _ = l.run(l.open(), r) // it is killed
 		l.w.hook = nil
-		if p := l.planned(t); p.Action != ActionHold || !strings.Contains(p.Hint, "provision bmc power on") {
+		if p := l.planned(t); p.Action != api.ActionHold || !strings.Contains(p.Hint, "provision bmc power on") {
 			t.Errorf("%s: %s; %s", p.Action, p.Reason, p.Hint)
 		}
 	})
@@ -105,7 +107,7 @@ func TestThePlanOfAReinstallationWarnsOfAnOlderTalos(t *testing.T) {
 			System: observation.Configured, Role: observation.Worker, Running: talos.Running{SystemVolume: "running", Version: runs},
 		})
 		warned := strings.Join(p.Warnings, "\n")
-		if p.Action != ActionInstall || (strings.Contains(warned, runs) && strings.Contains(warned, p.TalosVersion)) != want {
+		if p.Action != api.ActionInstall || (strings.Contains(warned, runs) && strings.Contains(warned, p.TalosVersion)) != want {
 			t.Errorf("it runs %q and gets %s: %s (%s) with the warnings %q", runs, p.TalosVersion, p.Action, p.Reason, warned)
 		}
 	}

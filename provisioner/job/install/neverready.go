@@ -5,8 +5,10 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -34,8 +36,8 @@ func installingOn(machine machines.Found) *record.Installing {
 
 // installingAt returns what to store about the node's installation together with a record.
 func installingAt(n *node, r store.Node) *record.Installing {
-	isEmpty := State(r.State) == Maintenance && step(r.Step) != stepApplying
-	if n.installing == nil || isEmpty || State(r.State) == Ready {
+	isEmpty := lifecycle.State(r.State) == lifecycle.Maintenance && step(r.Step) != stepApplying
+	if n.installing == nil || isEmpty || lifecycle.State(r.State) == lifecycle.Ready {
 		return nil
 	}
 	return new(*n.installing)
@@ -94,10 +96,10 @@ func (env *environment) knowsNoEtcd(name string) bool {
 // explainEtcdHold replaces the advice to bring other control planes back, if none was ever up. A silent node cannot prove that.
 func (pl *planner) explainEtcdHold(p PlanNode, m *observation.Machine) PlanNode {
 	isNew := m.System == observation.Silent && installingOn(m.Known) != nil && m.Etcd.Member != observation.Yes
-	if p.Cause != CauseEtcd || !isNew || !pl.env.knowsNoEtcd(p.Cluster) {
+	if p.Cause != api.CauseEtcd || !isNew || !pl.env.knowsNoEtcd(p.Cluster) {
 		return p
 	}
-	f := held(CauseEtcd, "it does not respond, so it cannot show that it has no etcd data; the state knows no etcd of %s", p.Cluster)
+	f := held(api.CauseEtcd, "it does not respond, so it cannot show that it has no etcd data; the state knows no etcd of %s", p.Cluster)
 	f.Hint = "unless the cluster was bootstrapped by other means, repeat this command with --accept-data-loss"
 	return p.refuse(f)
 }

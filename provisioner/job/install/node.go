@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
@@ -30,7 +31,7 @@ type node struct {
 	// haltingSchematic is the ID of the schematic with which its signed image halts at an installation, or is empty.
 	haltingSchematic string
 	// goal is where the run ends for the node. defaultGoal means that nobody named this goal.
-	goal        Goal
+	goal        api.Goal
 	defaultGoal bool
 	// config and admin are needed for every goal after maintenance.
 	config machineconfig.Config
@@ -83,19 +84,19 @@ func (env *environment) newNode(r *run, p PlanNode, known *machines.Known) (*nod
 	n.installing = installingOn(n.machine)
 	n.boot = n.machine.Boot
 	n.haltingSchematic = env.findHaltingSchematic(p)
-	if p.Action != ActionHold && p.Action != ActionFail { // nothing was learnt about nodes that are left alone
+	if p.Action != api.ActionHold && p.Action != api.ActionFail { // nothing was learnt about nodes that are left alone
 		n.machineRecord = n.machine.Adopt(p.Facts, time.Now())
 	}
 	if p.empty {
 		n.volumes = p.volumes
 	}
 	n.renewToken()
-	if p.Action == ActionResume {
+	if p.Action == api.ActionResume {
 		n.record, n.resumed = p.record, true
 		n.record.DataWipe = p.DataWipe
 		n.record.LastPowerOn, n.record.Since = past(p.record.LastPowerOn), past(p.record.Since)
 		n.record.StageSince, n.record.ToldToWipe = past(p.record.StageSince), past(p.record.ToldToWipe)
-		if n.State() != Armed {
+		if n.State() != lifecycle.Armed {
 			n.trace.seen.stage = bootStage(p.record.Step)
 		}
 		if p.Manual {
@@ -109,7 +110,7 @@ func (env *environment) newNode(r *run, p PlanNode, known *machines.Known) (*nod
 		return nil, err
 	}
 	n.record = store.Node{
-		Cluster: p.Cluster, Name: p.Node, Machine: n.machine.ID, Run: r.ID, State: string(Pending), Since: time.Now(),
+		Cluster: p.Cluster, Name: p.Node, Machine: n.machine.ID, Run: r.ID, State: string(lifecycle.Pending), Since: time.Now(),
 		Facts: p.Facts, IdentifiedBy: p.IdentifiedBy, Vendor: p.Vendor, Model: p.Model,
 		// The reboot interval and what is on the disk are kept over all runs and names. Attempts
 		// are counted in one run (I7, I11).
@@ -139,7 +140,7 @@ func (env *environment) newNode(r *run, p PlanNode, known *machines.Known) (*nod
 
 // findCycleStep returns the step of the power cycle that the record is in, or stepNone.
 func (n *node) findCycleStep() step {
-	if record := n.snapshot(); State(record.State) == Armed {
+	if record := n.snapshot(); lifecycle.State(record.State) == lifecycle.Armed {
 		return step(record.Step)
 	}
 
@@ -151,7 +152,7 @@ func (n *node) continueRecord(old store.Node, p PlanNode) {
 	n.record.Attempts = old.Attempts
 	n.record.ToldToWipe = past(old.ToldToWipe)
 	n.begun = old.Attempts > 0 && !old.MayBeInUse
-	isWiped := old.Reinstall && State(old.State) == Maintenance && p.state == Maintenance
+	isWiped := old.Reinstall && lifecycle.State(old.State) == lifecycle.Maintenance && p.state == lifecycle.Maintenance
 	if isWiped && !p.Reinstall { // without this, its wipe would still seem to be due when it is Ready
 		n.record.Reinstall = true
 		n.record.FormerSystem = old.FormerSystem
@@ -179,35 +180,35 @@ func (n *node) storePlanned(p PlanNode) error {
 		}
 	}
 	switch p.Action {
-	case ActionDone, ActionConfigure, ActionFollow:
+	case api.ActionDone, api.ActionConfigure, api.ActionFollow:
 		return n.update(func(r *store.Node) {
 			r.State, r.Message = string(p.state), p.Reason
 			r.Address, r.TalosVersion, r.TalosFacts = p.host, n.TalosVersion, p.talosFacts
-			r.SeenInMaintenance = p.state == Maintenance
+			r.SeenInMaintenance = p.state == lifecycle.Maintenance
 		})
-	case ActionHold, ActionFail:
+	case api.ActionHold, api.ActionFail:
 		return n.giveUp(p.failure) // it does not count for --max-failures, because the person who confirmed the plan saw it
-	case ActionResume:
+	case api.ActionResume:
 		if n.installing != nil && p.correction != nil {
 			n.amend(func(r *store.Node) { r.Since = time.Now() })
 			return n.saveTransition(transition{State: p.state, Message: p.Reason})
 		}
 		return n.commit(func(*store.Node) {}, "run resumed: ")
-	case ActionInstall:
+	case api.ActionInstall:
 		// Another controller may have installed it since the plan was made, also under another name
 		// (I11).
 		if run := n.machine.Installed(); run != p.installedBy && !p.Reinstall {
-			return n.giveUp(held(CauseConfigured, "run %s installed it after this run was planned", run))
+			return n.giveUp(held(api.CauseConfigured, "run %s installed it after this run was planned", run))
 		}
-	case ActionSkip:
+	case api.ActionSkip:
 	}
-	return n.saveTransition(transition{State: Pending, Message: p.Reason})
+	return n.saveTransition(transition{State: lifecycle.Pending, Message: p.Reason})
 }
 
 type transition = lifecycle.Transition[store.Node]
 
 // State returns the present state.
-func (n *node) State() State { return State(n.snapshot().State) }
+func (n *node) State() lifecycle.State { return lifecycle.State(n.snapshot().State) }
 
 // Ended reports whether the run has nothing more to do for the node.
 func (n *node) Ended() bool { return Ended(n.snapshot(), n.goal) }
@@ -217,9 +218,9 @@ func (n *node) done() bool { return !n.State().GivenUp() && n.Ended() }
 
 // Ended reports whether a run has nothing more to do for a node. It gave the node up, or the node
 // has reached its goal, or the node waits for a network plug-in that a person must install.
-func Ended(n store.Node, goal Goal) bool {
-	state := State(n.State)
-	return state.GivenUp() || goal.reached(state) && !wipesData(n) || step(n.Step) == stepNoNetwork
+func Ended(n store.Node, goal api.Goal) bool {
+	state := lifecycle.State(n.State)
+	return state.GivenUp() || goal.Reached(state) && !wipesData(n) || step(n.Step) == stepNoNetwork
 }
 
 // snapshot returns a copy of the record.
@@ -242,19 +243,19 @@ func (n *node) saveTransition(t transition) error {
 // tell stores an event with a message. The node stays in its state and step.
 func (n *node) tell(message string) error {
 	record := n.snapshot()
-	return n.saveTransition(transition{State: State(record.State), Step: step(record.Step), Message: message})
+	return n.saveTransition(transition{State: lifecycle.State(record.State), Step: step(record.Step), Message: message})
 }
 
 // giveUp ends the run for the node in Failed or Held.
 func (n *node) giveUp(f *Failure) error {
 	n.amend(n.noteSource)
 	return n.update(func(r *store.Node) {
-		r.State, r.DataWipe = string(Failed), nil
+		r.State, r.DataWipe = string(lifecycle.Failed), nil
 		if step(r.Step) != stepBootstrapping { // other control planes must know that etcd may run there
 			r.Step = ""
 		}
 		if f.Hold {
-			r.State = string(Held)
+			r.State = string(lifecycle.Held)
 		}
 		r.Message, r.Cause, r.Error, r.Hint = string(f.Cause), string(f.Cause), f.reason(), f.adviceFor(n.Cluster, n.Name)
 		r.InFirmware = f.inFirmware
@@ -276,11 +277,11 @@ func (n *node) commit(change func(*store.Node), prefix string) error {
 	if record.State != before.State {
 		record.Since = now
 	}
-	switch state := State(record.State); {
-	case state == Maintenance:
+	switch state := lifecycle.State(record.State); {
+	case state == lifecycle.Maintenance:
 		record.ConfiguredBy = ""
 		n.forgetBoot()
-	case state.Rank() >= Configured.Rank() && record.ConfiguredBy == "":
+	case state.Rank() >= lifecycle.Configured.Rank() && record.ConfiguredBy == "":
 		record.ConfiguredBy = record.Run
 	}
 	if err := n.endStale(record); err != nil {
@@ -319,13 +320,13 @@ func (n *node) changedMachine(r store.Node) []store.Machine {
 		next.Wiped = r.ToldToWipe
 	}
 	// The order to wipe proves nothing. Without one, the old EPHEMERAL may be on a disk that is still there.
-	if state := State(r.State); state == Maintenance && !r.ToldToWipe.IsZero() || step(r.Step) == stepApplying {
+	if state := lifecycle.State(r.State); state == lifecycle.Maintenance && !r.ToldToWipe.IsZero() || step(r.Step) == stepApplying {
 		next.Layout = record.Layout{}
 	}
-	switch state := State(r.State); {
-	case state == Maintenance:
+	switch state := lifecycle.State(r.State); {
+	case state == lifecycle.Maintenance:
 		next.Address, next.Role = "", ""
-	case state.Rank() >= Configured.Rank() && n.goal.Installs():
+	case state.Rank() >= lifecycle.Configured.Rank() && n.goal.Installs():
 		next.Address, next.Role = cmp.Or(n.IP, r.Address), cmp.Or(next.Role, n.config.MachineType())
 	}
 	if !reflect.DeepEqual(r.Facts, identity.Facts{}) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
@@ -16,7 +17,7 @@ func TestARecordKeepsThePowerThatWasSeenAndTheLimitsOfItsRun(t *testing.T) {
 		booting, refusing := l.w.behind(nodeOf("a", 1).BMC.Address), l.w.behind(nodeOf("a", 2).BMC.Address)
 		booting.on, refusing.on, refusing.refuses = false, false, bmc.ErrOverrideNotKept
 		request, began := l.request("a"), time.Now()
-		request.Until, request.MaxFailures = UntilMaintenance, lifecycle.Share{Count: 2}
+		request.Until, request.MaxFailures = api.UntilMaintenance, lifecycle.Share{Count: 2}
 		if _, err := l.run(l.open(), request); err != nil {
 			t.Fatal(err)
 		}

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/pxe/dhcp"
 	"github.com/talos-provision/provision/pxe/tftp"
 )
@@ -29,7 +30,7 @@ func (c *Controller) ObserveLease(l dhcp.Lease) {
 
 // observeSystem notes the address of the system that runs on a node. Its Talos API is asked there.
 func (d *director) observeSystem(l dhcp.Lease) {
-	if n := d.env.active.byMAC(l.MAC); n != nil && n.State().Rank() >= Booting.Rank() {
+	if n := d.env.active.byMAC(l.MAC); n != nil && n.State().Rank() >= lifecycle.Booting.Rank() {
 		d.env.active.noteAddress(l.IP, n)
 		n.trace.noteStage(stageNone, l.IP)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 )
 
@@ -44,9 +45,9 @@ func (p PlanNode) checkOrder(m *observation.Machine, request Request) *Failure {
 
 	switch {
 	case p.order.Renamed, key != "" && !agrees:
-		f = held(CauseIdentity, "it is another machine than the one that job %s was confirmed to wipe", p.order.Job)
+		f = held(api.CauseIdentity, "it is another machine than the one that job %s was confirmed to wipe", p.order.Job)
 	case isReplaced, p.order.Unseen && m.RunsConfig():
-		f = held(CauseConfigured, "it runs an installation at %s that job %s had not seen when its wipe was confirmed", m.Host, p.order.Job)
+		f = held(api.CauseConfigured, "it runs an installation at %s that job %s had not seen when its wipe was confirmed", m.Host, p.order.Job)
 	default:
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -42,7 +43,7 @@ func (nb *networkBoot) checkOtherAddress(ctx context.Context) error {
 		nb.otherAddress.found = nb.otherAddress.looked
 	case time.Since(nb.otherAddress.found) >= otherAddressPolls*poll:
 		n.noteHardware(o)
-		return failed(CauseOtherAddress, "Talos is up in maintenance mode at %s, which DHCP gave it, but unreachable at its own address %s", host, n.IP)
+		return failed(api.CauseOtherAddress, "Talos is up in maintenance mode at %s, which DHCP gave it, but unreachable at its own address %s", host, n.IP)
 	}
 	return nil
 }

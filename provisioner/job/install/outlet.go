@@ -8,22 +8,13 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
-
-// A power driver takes the place of the person in manual.go, as far as it safely can. It switches an outlet on, and cuts
-// one that has been shown to feed the node's machine (outlet_proof.go). Any other is left to a person.
-
-// PlanOutlet is the outlet of a node with a power driver. A plan runs no command, so it does not know the power state.
-type PlanOutlet struct {
-	// Name is the driver with its parameters.
-	Name string `json:"name"`
-	// Cuts means that the run power cycles the outlet if it is on, because it has been shown to feed the machine.
-	Cuts bool `json:"cuts"`
-}
 
 // switched is the outlet of a node in a run. Only the node's goroutine uses it.
 type switched struct {
@@ -43,14 +34,14 @@ type switched struct {
 func (pl *planner) judgeOutlet(p PlanNode, m *observation.Machine) PlanNode {
 	o, err := power.OutletOf(pl.env.opts.Outlets, p.node)
 	if err != nil {
-		return p.refuse(failed(CausePowerDriver, "%w", err))
+		return p.refuse(failed(api.CausePowerDriver, "%w", err))
 	}
-	p.outlet, p.Outlet = o, &PlanOutlet{Name: o.Name(), Cuts: o.MayCut(m, false) == nil}
+	p.outlet, p.Outlet = o, &api.PlanOutlet{Name: o.Name(), Cuts: o.MayCut(m, false) == nil}
 	if owner := preflight.DescribeOutletOwner(m); owner != "" {
 		p.Warnings = append(p.Warnings, owner+": fix power.parameters, unless the cables were moved")
 	}
 	switch {
-	case p.Action == ActionResume:
+	case p.Action == api.ActionResume:
 	case p.Outlet.Cuts:
 		p.Reason += "; power cycled by " + o.Name()
 	default:
@@ -83,7 +74,7 @@ func (ms *manualStart) prepareOutlet(ctx context.Context) (transition, error) {
 	o.was = state
 	n.env.fleet.Learn(n.ID(), identity.Facts{}) // only its file counts, because its board may have been replaced
 	n.beginAttempt()
-	return transition{State: Armed, Step: stepSwitching, Message: message}, nil
+	return transition{State: lifecycle.Armed, Step: stepSwitching, Message: message}, nil
 }
 
 // readOutlet returns the power state, with a permit that is newer than every wait (I15). For an unproven outlet that this
@@ -103,7 +94,7 @@ func (ms *manualStart) readOutlet(ctx context.Context) (bmc.PowerState, error) {
 		if state == bmc.Off && m.System != observation.Silent {
 			return state, ms.notItsOutlet(m.Host)
 		}
-		if o.unproven = state != bmc.Unknown && !o.Feeds(m); !o.unproven || o.hasTurn || state == bmc.On && ms.node.State() == Identified {
+		if o.unproven = state != bmc.Unknown && !o.Feeds(m); !o.unproven || o.hasTurn || state == bmc.On && ms.node.State() == lifecycle.Identified {
 			return state, nil
 		}
 		if err := ms.takeOutletTurn(ctx); err != nil {
@@ -175,5 +166,5 @@ func driverFailure(err error) error {
 	if err == nil {
 		return nil
 	}
-	return failed(CausePowerDriver, "%w", err)
+	return failed(api.CausePowerDriver, "%w", err)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
@@ -111,7 +112,7 @@ func (op *outletProofs) noteRequest(id string) {
 	var asked bool
 	if n := op.env.active.lookup(id); n != nil {
 		heard, record := n.trace.hear(), n.snapshot()
-		if asked = AsksPerson(record) && n.Power.Driver != ""; !asked && (heard || State(record.State).Between(Armed, Ready)) {
+		if asked = AsksPerson(record) && n.Power.Driver != ""; !asked && (heard || lifecycle.State(record.State).Between(lifecycle.Armed, lifecycle.Ready)) {
 			return // it was on before, or its own run explains the request
 		}
 	}
@@ -167,7 +168,7 @@ func (ms *manualStart) nothingAppeared() (transition, error) {
 
 	o, seen := &ms.outlet, n.trace.observed()
 	if o.was == "" && n.snapshot().Attempts < n.env.budgets().Attempts {
-		return transition{State: Pending, Message: "the interrupted run may not have switched its power; retrying"}, nil
+		return transition{State: lifecycle.Pending, Message: "the interrupted run may not have switched its power; retrying"}, nil
 	}
 	for _, id := range seen.strangers {
 		if other, suspect := ms.proofs.suspect(id); suspect && o.was != bmc.Unknown { // without a status, nothing says that power was switched
@@ -177,7 +178,7 @@ func (ms *manualStart) nothingAppeared() (transition, error) {
 	if err := ms.disproveOutlet(); err != nil {
 		return transition{}, storeError(err)
 	}
-	f := failed(CauseNotSwitchedOn, "%s was switched on, and the machine did not request its script within %s", o.Name(), n.bootTimeout())
+	f := failed(api.CauseNotSwitchedOn, "%s was switched on, and the machine did not request its script within %s", o.Name(), n.bootTimeout())
 	f.Hint = "check the cabling, that its firmware starts when the power comes, and that it boots from the network first; then retry"
 	return transition{}, f
 }
@@ -205,7 +206,7 @@ func (ms *manualStart) wrongMachine(other inventory.Node) error {
 	if err := state.SetOutlet(store.Outlet{Name: ms.outlet.Name()}); err != nil {
 		return storeError(err)
 	}
-	return &Failure{Cause: CauseIdentity, Hold: true, Err: errors.New(reason + "; both nodes are on hold"), Hint: hint}
+	return &Failure{Cause: api.CauseIdentity, Hold: true, Err: errors.New(reason + "; both nodes are on hold"), Hint: hint}
 }
 
 // disproveOutlet keeps the machine's proof if that is about another outlet than the node's.
@@ -224,7 +225,7 @@ func (ms *manualStart) notItsOutlet(host string) error {
 	if err := ms.disproveOutlet(); err != nil {
 		return storeError(err)
 	}
-	f := held(CauseIdentity, "its Talos responds at %s, but its outlet %s is off", host, ms.outlet.Name())
+	f := held(api.CauseIdentity, "its Talos responds at %s, but its outlet %s is off", host, ms.outlet.Name())
 	f.Hint = "fix the cabling or power.parameters, then retry"
 	return f
 }

@@ -8,14 +8,17 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/safety/power"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 var (
-	upAndProven   = outcome{State: Maintenance, Proven: true}
-	upAndUnproven = outcome{State: Maintenance}
-	neverCame     = outcome{State: Failed, Cause: CauseNotSwitchedOn}
+	upAndProven   = outcome{State: lifecycle.Maintenance, Proven: true}
+	upAndUnproven = outcome{State: lifecycle.Maintenance}
+	neverCame     = outcome{State: lifecycle.Failed, Cause: api.CauseNotSwitchedOn}
 )
 
 // expect installs the first nodes, and compares the outcomes of all, and the commands in any order.
@@ -59,7 +62,7 @@ func TestI1SwappedOutletsHoldBothNodesAndNoOther(t *testing.T) {
 		r.swap()
 		got, commands := r.install(3)
 		for i, o := range got[:2] {
-			if o.State != Held || !o.Held || o.Proven {
+			if o.State != lifecycle.Held || !o.Held || o.Proven {
 				t.Errorf("node %d: %+v", i+1, o)
 			}
 		}
@@ -73,7 +76,7 @@ func TestI1TheWrongMachineIsHeldAlthoughItIsNotInTheRun(t *testing.T) {
 	t.Parallel()
 	inRack(t, 2, func(_ *testing.T, r *rack) {
 		r.swap()
-		r.expect(1, "on 1", outcome{State: Held, Cause: CauseIdentity, Held: true}, outcome{Held: true})
+		r.expect(1, "on 1", outcome{State: lifecycle.Held, Cause: api.CauseIdentity, Held: true}, outcome{Held: true})
 	})
 }
 
@@ -103,7 +106,7 @@ func TestI14ASlowerMachineOnTheSameOutletTakesTheProofBack(t *testing.T) {
 	t.Parallel()
 	inRack(t, 2, func(_ *testing.T, r *rack) {
 		r.onEvent = func(e store.Event) {
-			if e.Node == "node-1" && State(e.State) == PowerCycled {
+			if e.Node == "node-1" && lifecycle.State(e.State) == lifecycle.PowerCycled {
 				c, _ := r.w.controller()
 				time.AfterFunc(time.Second, func() { scriptFor(c, r.lab, r.w.machines[1].facts) })
 			}
@@ -122,11 +125,11 @@ func TestI11AProofOutlastsAnEditAndProtectsItsMachine(t *testing.T) {
 		r.hang(0)
 		r.nodes[0].Power, r.nodes[1].Power = atOutlet(2), atOutlet(1)
 		r.on[0], r.on[1] = false, true
-		r.expect(1, "", outcome{State: Failed, Cause: CauseNotSwitchedOn, Proven: true}, outcome{})
+		r.expect(1, "", outcome{State: lifecycle.Failed, Cause: api.CauseNotSwitchedOn, Proven: true}, outcome{})
 		if err := machines.Hold(r.state, r.nodes[0], store.Hold{By: "test", Since: time.Now()}); err != nil {
 			t.Fatal(err)
 		}
-		if got, commands := r.install(2); got[1].Cause != CauseHeld || commands != nil {
+		if got, commands := r.install(2); got[1].Cause != api.CauseHeld || commands != nil {
 			t.Errorf("node 2 is %+v after %v", got[1], commands)
 		}
 	})
@@ -198,11 +201,11 @@ func TestI7AnOutletIsCycledNoMoreOftenThanTheBudgetAllows(t *testing.T) {
 	t.Parallel()
 	inRack(t, 1, func(t *testing.T, r *rack) {
 		r.onEvent = func(e store.Event) {
-			if State(e.State) == PowerCycled && e.Previous != e.State {
+			if lifecycle.State(e.State) == lifecycle.PowerCycled && e.Previous != e.State {
 				r.hang(0)
 			}
 		}
-		r.expect(1, "off 1, off 1, on 1, on 1, on 1", outcome{State: Failed, Cause: CauseNoDHCP, Proven: true})
+		r.expect(1, "off 1, off 1, on 1, on 1, on 1", outcome{State: lifecycle.Failed, Cause: api.CauseNoDHCP, Proven: true})
 		if ons := r.deeds("", didOn); ons[2].at.Sub(ons[1].at) < r.budgets.MinRebootInterval {
 			t.Errorf("it was switched on at %s and %s", ons[1].at, ons[2].at)
 		}
@@ -212,7 +215,7 @@ func TestI7AnOutletIsCycledNoMoreOftenThanTheBudgetAllows(t *testing.T) {
 func TestI10OutletsKeepThePowerWindow(t *testing.T) {
 	t.Parallel()
 	inRack(t, 2, func(t *testing.T, r *rack) {
-		r.driver.Off, r.driver.Status, r.power = nil, nil, Power{Parallel: 1, Window: 3 * time.Minute}
+		r.driver.Off, r.driver.Status, r.power = nil, nil, power.Limits{Parallel: 1, Window: 3 * time.Minute}
 		r.expect(2, "on 1, on 2", upAndUnproven, upAndUnproven)
 		if ons := r.deeds("", didOn); ons[1].at.Sub(ons[0].at) < 3*time.Minute {
 			t.Errorf("they were switched on at %s and %s", ons[0].at, ons[1].at)
@@ -228,7 +231,7 @@ func TestI6AndI12AFailingCommandCutsNothing(t *testing.T) {
 			r.expect(1, "netboot 1, on 1", upAndProven)
 			r.hang(0)
 			r.broken = broken
-			r.expect(1, map[string]string{"off": "netboot 1"}[broken], outcome{State: Failed, Cause: CausePowerDriver, Proven: true})
+			r.expect(1, map[string]string{"off": "netboot 1"}[broken], outcome{State: lifecycle.Failed, Cause: api.CausePowerDriver, Proven: true})
 		})
 	}
 }
@@ -238,7 +241,7 @@ func TestI14TheDaemonSwitchesNoOutletByItself(t *testing.T) {
 	inRack(t, 1, func(t *testing.T, r *rack) {
 		request := r.request("a")
 		request.Automatic, request.InstallPoweredOn = true, true
-		if r.ends(r.open(), request, Held, CauseNoBMC, 0); r.commands != nil {
+		if r.ends(r.open(), request, lifecycle.Held, api.CauseNoBMC, 0); r.commands != nil {
 			t.Errorf("the commands are %v", r.commands)
 		}
 	})
@@ -246,11 +249,11 @@ func TestI14TheDaemonSwitchesNoOutletByItself(t *testing.T) {
 
 func TestI8ARunWithAnOutletGoesOnAfterEveryKill(t *testing.T) {
 	t.Parallel()
-	for _, at := range []State{Identified, Armed, PowerCycled, Booting} {
+	for _, at := range []lifecycle.State{lifecycle.Identified, lifecycle.Armed, lifecycle.PowerCycled, lifecycle.Booting} {
 		inRack(t, 1, func(t *testing.T, r *rack) {
 			killed := false
 			r.onRecord = func(write func() error, record store.Node) error {
-				if err := write(); err != nil || killed || State(record.State) != at {
+				if err := write(); err != nil || killed || lifecycle.State(record.State) != at {
 					return err
 				}
 				killed = true
@@ -259,7 +262,7 @@ func TestI8ARunWithAnOutletGoesOnAfterEveryKill(t *testing.T) {
 			}
 			_, _ = r.run(r.open(), r.request("a"))
 			got, commands := r.install(1)
-			if attempts := r.record("a/node-1").Attempts; got[0].State != Maintenance || len(commands) != 1 || attempts != 1 {
+			if attempts := r.record("a/node-1").Attempts; got[0].State != lifecycle.Maintenance || len(commands) != 1 || attempts != 1 {
 				t.Errorf("killed in %s: it is %+v after %v and %d attempts", at, got[0], commands, attempts)
 			}
 		})
@@ -291,12 +294,12 @@ func TestI2AHungInstallationIsCutOnlyIfItIsNamed(t *testing.T) {
 		r.change(func() { m.configured, m.talos = true, configuredNow })
 		r.install(1) // the state learns of the installation
 		r.hang(0)
-		r.expect(1, "", outcome{State: Held, Cause: CauseConfigured, Proven: true})
+		r.expect(1, "", outcome{State: lifecycle.Held, Cause: api.CauseConfigured, Proven: true})
 
 		r.close()
 		named := r.request("a")
 		named.Reinstall["a/node-1"] = true
-		r.ends(r.open(), named, Maintenance, "", 3)
+		r.ends(r.open(), named, lifecycle.Maintenance, "", 3)
 		if want := []string{"off 1", "on 1"}; !slices.Equal(r.commands, want) || len(r.deeds("", didWipe)) != 1 {
 			t.Errorf("it was wiped %d times after %v", len(r.deeds("", didWipe)), r.commands)
 		}
@@ -314,8 +317,8 @@ func TestI16APlanSaysWhetherAnOutletIsCut(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := []*PlanOutlet{{Name: "pdu outlet=1", Cuts: true}, {Name: "pdu outlet=2"}}
-		if diff := cmp.Diff(want, []*PlanOutlet{plan.Nodes[0].Outlet, plan.Nodes[1].Outlet}); diff != "" {
+		want := []*api.PlanOutlet{{Name: "pdu outlet=1", Cuts: true}, {Name: "pdu outlet=2"}}
+		if diff := cmp.Diff(want, []*api.PlanOutlet{plan.Nodes[0].Outlet, plan.Nodes[1].Outlet}); diff != "" {
 			t.Error(diff)
 		}
 		shown := plan.Digest()
@@ -338,13 +341,13 @@ func TestI14AMachineThatRunsWhileItsOutletIsOffProvesNothing(t *testing.T) {
 		}, "on 1", upAndUnproven},
 		"its Talos responds": {func(r *rack, m *machine) {
 			r.change(func() { m.on = true; m.upNow() })
-		}, "", outcome{State: Held, Cause: CauseIdentity}},
+		}, "", outcome{State: lifecycle.Held, Cause: api.CauseIdentity}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			inRack(t, 1, func(_ *testing.T, r *rack) {
 				r.onEvent = func(e store.Event) {
-					if State(e.State) == Identified {
+					if lifecycle.State(e.State) == lifecycle.Identified {
 						tt.does(r, r.w.machines[0])
 					}
 				}

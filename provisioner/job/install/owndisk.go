@@ -11,8 +11,10 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines/boots"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -39,12 +41,12 @@ type ownDisk struct {
 func leavesNetwork(r store.Node) bool {
 	at := bootStage(r.Step)
 
-	return State(r.State) == Booting && (at == stageLeaving || at == stageOwnDisk)
+	return lifecycle.State(r.State) == lifecycle.Booting && (at == stageLeaving || at == stageOwnDisk)
 }
 
 // leaveNetwork returns the transition that leads to the restart.
 func leaveNetwork(why string) transition {
-	return transition{State: Booting, Step: step(stageLeaving), Message: why}
+	return transition{State: lifecycle.Booting, Step: step(stageLeaving), Message: why}
 }
 
 // restart lets the machine follow its own boot order. The record comes first, so that no later process repeats it (I8).
@@ -95,7 +97,7 @@ func (od *ownDisk) restart(ctx context.Context) (transition, error) {
 }
 
 func awaitOwnDisk(message string) transition {
-	return transition{State: Booting, Step: step(stageOwnDisk), Message: message, Change: beginStage}
+	return transition{State: lifecycle.Booting, Step: step(stageOwnDisk), Message: message, Change: beginStage}
 }
 
 // awaitTurn keeps the reboot interval (I7) and the power window (I10). A boot that runs an installation is ended without the
@@ -202,8 +204,8 @@ func (od *ownDisk) judgeInstallation(ctx context.Context) (transition, error) {
 	n.noteInstallation()
 
 	isMember := m.System == observation.Configured && m.Conflict == "" && !m.InOtherCluster()
-	mayProveIt := m.System == observation.Unproven && n.goal.needsAccess() && !m.Running.WrongPKI && !m.Running.Reached
-	found := held(CauseConfigured, "its disk holds an installation, which now runs at %s", m.Host)
+	mayProveIt := m.System == observation.Unproven && n.goal.NeedsAccess() && !m.Running.WrongPKI && !m.Running.Reached
+	found := held(api.CauseConfigured, "its disk holds an installation, which now runs at %s", m.Host)
 
 	switch {
 	case mayProveIt:
@@ -227,7 +229,7 @@ func (od *ownDisk) judgeInstallation(ctx context.Context) (transition, error) {
 		n.amend(func(r *store.Node) { r.Warnings = slices.Concat(r.Warnings, []string{other}) })
 	}
 
-	return transition{State: Installed, Message: "was installed already, and runs Talos " + m.Running.Version + " from its own disk at " + m.Host}, nil
+	return transition{State: lifecycle.Installed, Message: "was installed already, and runs Talos " + m.Running.Version + " from its own disk at " + m.Host}, nil
 }
 
 // judgeUnconfigured is for a machine in maintenance mode. Its disk has no config that a network boot could start.
@@ -240,13 +242,13 @@ func (od *ownDisk) judgeUnconfigured(ctx context.Context, o talos.Observation) (
 
 	n.amend(func(r *store.Node) { r.OwnDisk = store.DiskUnconfigured })
 	if n.haltsIfInstalled() {
-		f := held(CauseConfigured, "its disk holds Talos %s without a config, which now runs at %s, and at which its image halts", o.Version, o.Host)
+		f := held(api.CauseConfigured, "its disk holds Talos %s without a config, which now runs at %s, and at which its image halts", o.Version, o.Host)
 		f.Hint = "wipe that disk, or set its talosVersion and ip to what it runs; then retry"
 
 		return transition{}, f
 	}
 
-	return transition{State: Pending, Message: "the Talos on its disk has no config; booting it from the network again"}, nil
+	return transition{State: lifecycle.Pending, Message: "the Talos on its disk has no config; booting it from the network again"}, nil
 }
 
 // staysSilent gives a machine that may only have been slow another attempt, in which it has the whole boot timeout.
@@ -255,12 +257,12 @@ func (od *ownDisk) staysSilent() (transition, error) {
 
 	before := n.snapshot()
 	if before.ConfiguredBy != "" && !n.reinstall {
-		return transition{}, held(CauseConfigured, "its disk holds an installation, which has not proven to be of this cluster within %s", n.bootTimeout())
+		return transition{}, held(api.CauseConfigured, "its disk holds an installation, which has not proven to be of this cluster within %s", n.bootTimeout())
 	}
 
 	n.amend(func(r *store.Node) { r.OwnDisk = store.DiskSilent })
 	if before.OwnDisk == "" && n.mayRetry() {
-		return transition{State: Pending, Message: fmt.Sprintf("attempt %d of %d: no Talos responds from its own disk either; retrying",
+		return transition{State: lifecycle.Pending, Message: fmt.Sprintf("attempt %d of %d: no Talos responds from its own disk either; retrying",
 			before.Attempts, n.env.budgets().Attempts)}, nil
 	}
 

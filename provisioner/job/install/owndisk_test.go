@@ -10,6 +10,8 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -45,7 +47,7 @@ func (l *lab) installOlder() {
 
 func (l *lab) requestReady() Request {
 	r := l.request("a")
-	r.Until = UntilReady
+	r.Until = api.UntilReady
 
 	return r
 }
@@ -112,7 +114,7 @@ func TestI2AnInstallationOfAnotherClusterRunsAgainAndIsHeld(t *testing.T) {
 		l.w.machines[0].system.cluster = "b"
 		l.w.clusters["b"] = &cluster{}
 
-		l.ends(l.open(), l.requestReady(), Held, CauseConfigured, 1)
+		l.ends(l.open(), l.requestReady(), lifecycle.Held, api.CauseConfigured, 1)
 		l.wantOwnDisks()
 
 		if l.record("a/node-1").ConfiguredBy == "" {
@@ -130,7 +132,7 @@ func TestASignedImageThatCannotHaltIsEndedAtOnce(t *testing.T) {
 		l.installOlder()
 
 		began := time.Now()
-		l.ends(l.open(), l.requestReady(), Ready, "", 1)
+		l.ends(l.open(), l.requestReady(), lifecycle.Ready, "", 1)
 
 		if took := time.Since(began); m.version != olderVersion || took > l.budgets.MinRebootInterval {
 			t.Errorf("it runs %s after %s", m.version, took)
@@ -144,7 +146,7 @@ func TestAnInstallationWithoutABMCComesBackWithoutASecondVisit(t *testing.T) {
 	offLab(t, []inventory.Node{withoutBMC(nodeOf("a", 1), 1)}, func(t *testing.T, l *lab) {
 		l.installOlder()
 
-		l.ends(l.open(), l.requestReady(), Ready, "", 1)
+		l.ends(l.open(), l.requestReady(), lifecycle.Ready, "", 1)
 		l.wantOwnDisks()
 
 		if asked := l.timesAsked(); asked != 1 {
@@ -160,7 +162,7 @@ func TestAnOutletRestartsAMachineThatHasHalted(t *testing.T) {
 		r.installOlder()
 
 		began := time.Now()
-		r.ends(r.open(), r.requestReady(), Ready, "", 1)
+		r.ends(r.open(), r.requestReady(), lifecycle.Ready, "", 1)
 		r.wantOwnDisks()
 
 		if took := time.Since(began); took > 2*r.budgets.BootTimeout {
@@ -191,7 +193,7 @@ func TestANewServerReachesMaintenanceHoweverSlowlyItsAPIStarts(t *testing.T) {
 				m.settles, m.otherSystem, m.on = tt.settles, true, tt.isCanary
 				l.budgets.Attempts, l.trial = tt.attempts, true
 
-				l.ends(l.open(), l.request("a"), Maintenance, "", tt.boots)
+				l.ends(l.open(), l.request("a"), lifecycle.Maintenance, "", tt.boots)
 			})
 		})
 	}
@@ -207,7 +209,7 @@ func TestATalosWithoutAConfigOnTheDiskNeedsNoFlag(t *testing.T) {
 			offLab(t, []inventory.Node{nodeOf("a", 1)}, func(t *testing.T, l *lab) {
 				l.w.machines[0].bareTalos = version
 
-				l.ends(l.open(), l.request("a"), Maintenance, "", scripts)
+				l.ends(l.open(), l.request("a"), lifecycle.Maintenance, "", scripts)
 
 				if runs := l.record("a/node-1").TalosVersion; runs != inventoryVersion {
 					t.Errorf("it runs %s", runs)
@@ -225,7 +227,7 @@ func TestAnArgumentThatHaltsTalosIsNamed(t *testing.T) {
 		l.w.machines[0].system.address = "10.0.9.1"
 		l.w.squatters["10.0.9.1"] = &machine{} // nothing finds it there
 
-		l.ends(l.open(), l.requestReady(), Failed, CauseKernelNeverCameUp, 2)
+		l.ends(l.open(), l.requestReady(), lifecycle.Failed, api.CauseKernelNeverCameUp, 2)
 		l.wantOwnDisks()
 
 		if hint := l.record("a/node-1").Hint; !strings.Contains(hint, commandline.HaltName) {
@@ -257,7 +259,7 @@ func TestI8AHaltedMachineComesBackAfterAKillAtAnyWrite(t *testing.T) {
 			if isKilled = err != nil; isKilled {
 				_, err = l.run(l.open(), l.requestReady())
 			}
-			if r := l.record("a/node-1"); err != nil || State(r.State).GivenUp() {
+			if r := l.record("a/node-1"); err != nil || lifecycle.State(r.State).GivenUp() {
 				t.Errorf("killed at write %d, it is %s: %s, %v", at, r.State, r.Error, err)
 			}
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
@@ -18,19 +19,19 @@ import (
 // before each step that switches it off or wipes it (I15).
 
 // refusalCauses has the cause for each code of the preflight that a run can meet.
-var refusalCauses = map[preflight.Code]Cause{
-	preflight.CodeHeld: CauseHeld, preflight.CodeWrongMachine: CauseIdentity, preflight.CodeBMC: CauseBMC,
-	preflight.CodeInstalled: CauseConfigured, preflight.CodeInUse: CauseInUse, preflight.CodeVolumes: CauseVolumes,
-	preflight.CodeSingleNode: CauseEtcd, preflight.CodeEtcd: CauseEtcd, preflight.CodeWrongCluster: CauseWrongPKI,
-	preflight.CodeStaleEtcd: CauseStaleEtcd, preflight.CodeUnreachable: CauseTalos,
-	preflight.CodeDisksUnread: CauseVolumes, preflight.CodeWrongDisk: CauseVolumes, preflight.CodeNoDataDisk: CauseVolumes, preflight.CodeDiskInUse: CauseVolumes,
-	preflight.CodeDiskShared: CauseVolumes, preflight.CodeDiskBusy: CauseVolumes, preflight.CodeCephLabels: CauseVolumes,
+var refusalCauses = map[preflight.Code]api.Cause{
+	preflight.CodeHeld: api.CauseHeld, preflight.CodeWrongMachine: api.CauseIdentity, preflight.CodeBMC: api.CauseBMC,
+	preflight.CodeInstalled: api.CauseConfigured, preflight.CodeInUse: api.CauseInUse, preflight.CodeVolumes: api.CauseVolumes,
+	preflight.CodeSingleNode: api.CauseEtcd, preflight.CodeEtcd: api.CauseEtcd, preflight.CodeWrongCluster: api.CauseWrongPKI,
+	preflight.CodeStaleEtcd: api.CauseStaleEtcd, preflight.CodeUnreachable: api.CauseTalos,
+	preflight.CodeDisksUnread: api.CauseVolumes, preflight.CodeWrongDisk: api.CauseVolumes, preflight.CodeNoDataDisk: api.CauseVolumes, preflight.CodeDiskInUse: api.CauseVolumes,
+	preflight.CodeDiskShared: api.CauseVolumes, preflight.CodeDiskBusy: api.CauseVolumes, preflight.CodeCephLabels: api.CauseVolumes,
 }
 
 // failureOf returns the failure that holds a node for a refusal.
 func failureOf(r preflight.Refusal) *Failure {
-	f := &Failure{Cause: cmp.Or(refusalCauses[r.Code], CauseInternal), Err: errors.New(r.Text), Hint: r.Hint, Hold: true}
-	if f.Cause == CauseEtcd {
+	f := &Failure{Cause: cmp.Or(refusalCauses[r.Code], api.CauseInternal), Err: errors.New(r.Text), Hint: r.Hint, Hold: true}
+	if f.Cause == api.CauseEtcd {
 		f.Err = errors.New("etcd still needs it: " + r.Text)
 	}
 	return f
@@ -104,7 +105,7 @@ func (pm *permits) check(ctx context.Context, action preflight.Action) (*observa
 			return nil, refusal
 		}
 	}
-	if n.State() == Pending && n.snapshot().DataWipe != nil {
+	if n.State() == lifecycle.Pending && n.snapshot().DataWipe != nil {
 		n.env.readUsage(ctx, m) // once in each attempt, because it takes long on a busy node (I12)
 	}
 	return m, nil
@@ -121,7 +122,7 @@ func (pm *permits) preflight(ctx context.Context, action preflight.Action) (pref
 
 func (pm *permits) decide(ctx context.Context, m *observation.Machine, action preflight.Action) (preflight.Permit, error) {
 	if pm.node.beforeEtcd && showsEtcd(m.Running) && action == preflight.Reinstall {
-		f := held(CauseEtcd, "it was not wiped, because its cluster has got an etcd since the plan")
+		f := held(api.CauseEtcd, "it was not wiped, because its cluster has got an etcd since the plan")
 		f.Hint = "review and confirm a new plan: " + reinstallCommand(pm.node.Node, Request{})
 		return preflight.Permit{}, f
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -34,29 +35,29 @@ type pipeline struct {
 type phase = func(context.Context) (transition, error)
 
 // listPhases is the way of a node from powered off to Ready.
-func (pp *pipeline) listPhases() map[State]phase {
-	return map[State]phase{
+func (pp *pipeline) listPhases() map[lifecycle.State]phase {
+	return map[lifecycle.State]phase{
 		// Wait for its turn, drain it if it is in service, and check that the BMC belongs to this node.
-		Pending: pp.orTakeTurn(pp.identification.identify),
+		lifecycle.Pending: pp.orTakeTurn(pp.identification.identify),
 		// Set the one-time network boot, and cycle the power. A person or an outlet starts a machine without a BMC.
-		Identified: pp.prepareStart,
-		Armed:      pp.orTakeTurn(pp.startMachine),
+		lifecycle.Identified: pp.prepareStart,
+		lifecycle.Armed:      pp.orTakeTurn(pp.startMachine),
 		// Follow its requests, wipe it if that was ordered, and confirm it in maintenance mode. If it has an installation, boot that.
-		PowerCycled: pp.networkBoot.awaitMaintenance,
-		Booting:     pp.followMachine,
+		lifecycle.PowerCycled: pp.networkBoot.awaitMaintenance,
+		lifecycle.Booting:     pp.followMachine,
 		// Check its disks and NICs, and send its machine config.
-		Maintenance: pp.configuration.configure,
+		lifecycle.Maintenance: pp.configuration.configure,
 		// Wait until its firmware has booted the installation.
-		Configured: pp.diskBoot.awaitInstall,
+		lifecycle.Configured: pp.diskBoot.awaitInstall,
 		// Bootstrap etcd if the cluster is new, and wait until the node and its workloads are Ready.
-		Installed: pp.join.awaitService,
+		lifecycle.Installed: pp.join.awaitService,
 	}
 }
 
 // newPipeline gives each phase what the plan has found for it.
 func newPipeline(n *node, p PlanNode, gate *powerGate, proofs *outletProofs) *pipeline {
 	session := &bmcSession{node: n}
-	guards := &serviceGuards{node: n, works: p.works(), anew: p.works() && p.Action == ActionInstall}
+	guards := &serviceGuards{node: n, works: p.works(), anew: p.works() && p.Action == api.ActionInstall}
 	permits := &permits{node: n, bmc: session, guards: guards}
 	turns := &turns{node: n, bmc: session, gate: gate}
 	disks := &diskPreparation{node: n, permits: permits}
@@ -96,7 +97,7 @@ func (pp *pipeline) drive(ctx context.Context) error {
 	defer pp.bmc.close(ctx)
 	defer pp.bmc.stopRecording()
 
-	handlers := map[State]lifecycle.Handler[*pipeline, store.Node]{}
+	handlers := map[lifecycle.State]lifecycle.Handler[*pipeline, store.Node]{}
 	for state, work := range pp.listPhases() {
 		handlers[state] = func(ctx context.Context, _ *pipeline) (transition, error) { return work(ctx) }
 	}
@@ -151,7 +152,7 @@ func (pp *pipeline) orTakeTurn(work phase) phase {
 
 		pp.turns.freeCycleSlot()
 
-		return transition{State: Pending, Message: errMissedTurn.Error()}, nil
+		return transition{State: lifecycle.Pending, Message: errMissedTurn.Error()}, nil
 	}
 }
 
@@ -164,17 +165,17 @@ func (pp *pipeline) Enter(ctx context.Context, t transition) error {
 
 	pp.bmc.endBoot(ctx, t.State)
 
-	if from == Armed {
+	if from == lifecycle.Armed {
 		pp.networkBoot.obstacle = "" // it was about an earlier attempt
 		pp.networkBoot.refusesSince = time.Time{}
 	}
-	if from.InFlight() && t.State == Configured { // it has fetched its config
+	if from.InFlight() && t.State == lifecycle.Configured { // it has fetched its config
 		pp.installing = &record.Installing{}
 	}
-	if t.State != from && t.State.Rank() >= Booting.Rank() { // the machine itself has asked or answered
+	if t.State != from && t.State.Rank() >= lifecycle.Booting.Rank() { // the machine itself has asked or answered
 		pp.notePower(bmc.On)
 	}
-	if t.State.Rank() < Maintenance.Rank() {
+	if t.State.Rank() < lifecycle.Maintenance.Rank() {
 		return pp.saveTransition(t)
 	}
 
@@ -190,7 +191,7 @@ func (pp *pipeline) Enter(ctx context.Context, t transition) error {
 
 // Fail stores why the run gives the node up, and what a person can do.
 func (pp *pipeline) Fail(ctx context.Context, reason error) error {
-	pp.bmc.endBoot(ctx, Failed)
+	pp.bmc.endBoot(ctx, lifecycle.Failed)
 	pp.bmc.takeBackBoot(ctx)
 
 	f := pp.withDataHint(classify(reason))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/safety/power"
@@ -24,69 +25,9 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// Action is what a run would do with a node.
-type Action string
-
-// The actions.
-const (
-	ActionInstall   Action = "install"   // arm, power cycle, boot and confirm it
-	ActionResume    Action = "resume"    // continue an interrupted run, and do not repeat its power cycle
-	ActionConfigure Action = "configure" // it is in maintenance and confirmed, and gets its machine config or a wipe of its data disks without a power cycle
-	ActionFollow    Action = "follow"    // it has this cluster's config; the run waits for it, and sends a changed config if it has never been Ready
-	ActionDone      Action = "done"      // it is confirmed and already where the run would take it
-	ActionSkip      Action = "skip"      // it is not part of the run
-	ActionHold      Action = "hold"      // it is left alone for safety (I1, I2)
-	ActionFail      Action = "fail"      // it cannot be installed until a person corrects something
-)
-
 // PlanNode is what a run would do with one node, and why.
 type PlanNode struct {
-	Cluster string `json:"cluster"`
-	Node    string `json:"node"`
-	Action  Action `json:"action"`
-	// Until is how far the run takes the node.
-	Until  Goal   `json:"until,omitempty"`
-	Reason string `json:"reason"`
-	Hint   string `json:"hint,omitempty"`
-	Cause  Cause  `json:"cause,omitempty"`
-	// Was is the previous name of the machine, as cluster/name. It is empty if the name has not
-	// changed.
-	Was string `json:"was,omitempty"`
-
-	BMC          string         `json:"bmc,omitempty"`
-	Vendor       string         `json:"vendor,omitempty"`
-	Model        string         `json:"model,omitempty"`
-	Power        string         `json:"power,omitempty"`
-	IdentifiedBy identity.Key   `json:"identifiedBy,omitempty"`
-	Facts        identity.Facts `json:"facts,omitzero"`
-	TalosVersion string         `json:"talosVersion,omitempty"`
-	SchematicID  string         `json:"schematicID,omitempty"`
-	Arch         string         `json:"arch,omitempty"`
-	SecureBoot   bool           `json:"secureBoot,omitempty"` // boots the signed image
-	KernelArgs   string         `json:"kernelArgs,omitempty"`
-	// Reinstall means that the node was named with --reinstall. A configured Talos on it is wiped
-	// (I2).
-	Reinstall bool `json:"reinstall,omitempty"`
-	// MayBeInUse means that the run would power cycle a machine that is on, silent and unknown. First marks
-	// the one of these that is tried before the others.
-	MayBeInUse bool `json:"mayBeInUse,omitempty"`
-	First      bool `json:"first,omitempty"`
-	// Manual means that the node has no BMC. To install it, the run asks a person to switch it on, unless it has an Outlet.
-	Manual bool `json:"manual,omitempty"`
-	// Outlet is nil unless a power driver would switch the machine.
-	Outlet *PlanOutlet `json:"outlet,omitempty"`
-	// Destroys names each disk and volume that the run would wipe, as far as it can be known (I16).
-	Destroys []string `json:"destroys,omitempty"`
-	// DataWipe has the data disks among them. It is nil if the run keeps them.
-	DataWipe *store.DataWipe `json:"wipeDataDisks,omitempty"`
-	// InstallDisk describes the disk that Talos would be installed on. It is empty if the machine's disks are unknown.
-	InstallDisk string `json:"installDisk,omitempty"`
-	// Lacks names the values without which a new node stops in maintenance.
-	Lacks []string `json:"lacks,omitempty"`
-	// Warnings say what could not be checked, and what else the run would change.
-	Warnings []string `json:"warnings,omitempty"`
-	// Uncompared names the secret without which the node was planned, so its machine config is unknown.
-	Uncompared string `json:"uncompared,omitempty"`
+	api.PlanNode
 
 	node inventory.Node
 	// host is where its Talos API was asked. It is empty if the address is unknown.
@@ -112,7 +53,7 @@ type PlanNode struct {
 	// hardware is nil unless the plan confirmed the node in maintenance.
 	hardware *store.Hardware
 	// state is the state that the node is in already. It is set for configure, follow and done.
-	state State
+	state lifecycle.State
 	// failure is set for hold and fail.
 	failure *Failure
 	// record is what an unfinished run stored about the node. It is set for resume.
@@ -134,7 +75,7 @@ type PlanNode struct {
 	disksRead bool
 	// unknown means that the machine is on, silent and unknown. lastCause is why its last run failed.
 	unknown   bool
-	lastCause Cause
+	lastCause api.Cause
 	// turn is its place in the trial.
 	turn int
 	// outlet is that of Outlet, and proof the one that has been shown to feed the machine. Both may be nil.
@@ -152,18 +93,14 @@ func (p PlanNode) installation() string {
 
 // Plan is what a run would do. Making a plan changes no machine and stores nothing.
 type Plan struct {
-	Cluster string `json:"cluster"`
-	// Resumes is the unfinished run that this plan continues. It is empty for a new run.
-	Resumes string     `json:"resumes,omitempty"`
-	Nodes   []PlanNode `json:"nodes"`
-	// NewState means that the state knows no machine, so it cannot tell which ones are installed.
-	NewState bool `json:"newState,omitempty"`
-	// Etcd is nil unless the run may bootstrap etcd.
-	Etcd *PlanEtcd `json:"etcd,omitempty"`
-	// Bootstrap are the cluster's bootstrap steps. It is empty if none is due and the state knows nothing about them.
-	Bootstrap []PlanStep `json:"bootstrap,omitempty"`
-	// BootstrapConflicts are only searched for a request for bootstrap steps.
-	BootstrapConflicts []StepConflict `json:"bootstrapConflicts,omitempty"`
+	// These are as in Plan.
+	Cluster            string
+	Resumes            string
+	Nodes              []PlanNode
+	NewState           bool
+	Etcd               *api.PlanEtcd
+	Bootstrap          []api.PlanStep
+	BootstrapConflicts []api.StepConflict
 
 	cluster record.Cluster
 	steps   plannedSteps
@@ -207,27 +144,29 @@ func (p Plan) Digest() string {
 
 // included returns the nodes that are part of the run.
 func (p Plan) included() []PlanNode {
-	return slices.DeleteFunc(slices.Clone(p.Nodes), func(n PlanNode) bool { return n.Action == ActionSkip })
+	return slices.DeleteFunc(slices.Clone(p.Nodes), func(n PlanNode) bool { return n.Action == api.ActionSkip })
 }
 
-// Count returns how many nodes have one of the actions.
-func (p Plan) Count(actions ...Action) int {
-	count := 0
-	for _, n := range p.Nodes {
-		if slices.Contains(actions, n.Action) {
-			count++
-		}
+// Show returns the plan as the API has it.
+func (p Plan) Show() api.Plan {
+	nodes := make([]api.PlanNode, len(p.Nodes))
+	for i, n := range p.Nodes {
+		nodes[i] = n.PlanNode
 	}
-	return count
+
+	return api.Plan{
+		Cluster: p.Cluster, Resumes: p.Resumes, Nodes: nodes, NewState: p.NewState,
+		Etcd: p.Etcd, Bootstrap: p.Bootstrap, BootstrapConflicts: p.BootstrapConflicts,
+	}
 }
 
 // Blocked returns a copy of the plan in which every node with work to do is held, because another job works on the cluster.
 func (p Plan) Blocked(reason, hint string) Plan {
-	busy := held(CauseBusy, "%s", reason)
+	busy := held(api.CauseBusy, "%s", reason)
 	busy.Hint = hint
 	p.Nodes, p.Etcd = slices.Clone(p.Nodes), nil
 	for i, n := range p.Nodes {
-		if slices.Contains([]Action{ActionInstall, ActionResume, ActionConfigure, ActionFollow}, n.Action) {
+		if slices.Contains([]api.Action{api.ActionInstall, api.ActionResume, api.ActionConfigure, api.ActionFollow}, n.Action) {
 			n.Destroys, n.Warnings, n.MayBeInUse, n.First = nil, nil, false, false
 			p.Nodes[i] = n.refuse(busy)
 		}

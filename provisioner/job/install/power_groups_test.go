@@ -13,6 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/safety/power"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // admission is one node that was admitted.
@@ -23,14 +25,14 @@ type admission struct {
 
 // queue is a window and its admissions, in their order.
 type queue struct {
-	window *PowerWindow
+	window *power.Window
 	mu     sync.Mutex
 	let    []admission
 	work   sync.WaitGroup
 }
 
 // join lets a node wait, and returns when it does.
-func (q *queue) join(ctx context.Context, name string, groups ...PowerGroup) {
+func (q *queue) join(ctx context.Context, name string, groups ...power.Group) {
 	q.work.Go(func() {
 		if q.window.Wait(ctx, groups...) != nil {
 			return
@@ -59,8 +61,8 @@ func (q *queue) order(since time.Time) []string {
 func TestI10AFullGroupHoldsUpItsOwnNodesAlone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		rack, chassis := PowerGroup{"rack r1", 2}, PowerGroup{"chassis S1", 1}
-		q := &queue{window: NewPowerWindow(Power{Parallel: 3, Window: 10 * time.Second})}
+		rack, chassis := power.Group{"rack r1", 2}, power.Group{"chassis S1", 1}
+		q := &queue{window: power.NewWindow(power.Limits{Parallel: 3, Window: 10 * time.Second})}
 		start := time.Now()
 		q.join(t.Context(), "a", rack, chassis)
 		q.join(t.Context(), "b", rack, chassis) // the chassis is full
@@ -82,7 +84,7 @@ func TestI10AFullGroupHoldsUpItsOwnNodesAlone(t *testing.T) {
 func TestI10WhoWaitsLongestGoesFirst(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		q := &queue{window: NewPowerWindow(Power{Parallel: 1, Window: 10 * time.Second})}
+		q := &queue{window: power.NewWindow(power.Limits{Parallel: 1, Window: 10 * time.Second})}
 		start := time.Now()
 		for _, name := range []string{"a", "b", "c", "d"} {
 			q.join(t.Context(), name)
@@ -98,7 +100,7 @@ func TestI10WhoWaitsLongestGoesFirst(t *testing.T) {
 func TestI10WhoeverGivesUpWhileItWaitsFreesItsPlace(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		q := &queue{window: NewPowerWindow(Power{Parallel: 1, Window: 10 * time.Second})}
+		q := &queue{window: power.NewWindow(power.Limits{Parallel: 1, Window: 10 * time.Second})}
 		start := time.Now()
 		impatient, giveUp := context.WithCancel(t.Context())
 		q.join(t.Context(), "a")
@@ -124,19 +126,19 @@ func TestI10WhoeverGivesUpWhileItWaitsFreesItsPlace(t *testing.T) {
 func TestI10NewLimitsHoldForThoseWhoWait(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		next Power
+		next power.Limits
 		want []string
 	}{
-		"more at once":    {Power{Parallel: 3, Window: 10 * time.Second}, []string{"a 0", "b 5", "c 5", "d 10"}},
-		"a longer window": {Power{Parallel: 1, Window: 20 * time.Second}, []string{"a 0", "b 20", "c 40", "d 60"}},
-		"a shorter one":   {Power{Parallel: 1, Window: 5 * time.Second}, []string{"a 0", "b 5", "c 10", "d 15"}},
-		"no window":       {Power{Parallel: 1}, []string{"a 0", "b 5", "c 5", "d 5"}},
-		"none is one":     {Power{Window: 10 * time.Second}, []string{"a 0", "b 10", "c 20", "d 30"}},
+		"more at once":    {power.Limits{Parallel: 3, Window: 10 * time.Second}, []string{"a 0", "b 5", "c 5", "d 10"}},
+		"a longer window": {power.Limits{Parallel: 1, Window: 20 * time.Second}, []string{"a 0", "b 20", "c 40", "d 60"}},
+		"a shorter one":   {power.Limits{Parallel: 1, Window: 5 * time.Second}, []string{"a 0", "b 5", "c 10", "d 15"}},
+		"no window":       {power.Limits{Parallel: 1}, []string{"a 0", "b 5", "c 5", "d 5"}},
+		"none is one":     {power.Limits{Window: 10 * time.Second}, []string{"a 0", "b 10", "c 20", "d 30"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				q := &queue{window: NewPowerWindow(Power{Parallel: 1, Window: 10 * time.Second})}
+				q := &queue{window: power.NewWindow(power.Limits{Parallel: 1, Window: 10 * time.Second})}
 				start := time.Now()
 				for _, who := range []string{"a", "b", "c", "d"} {
 					q.join(t.Context(), who)
@@ -157,7 +159,7 @@ func TestI10NewLimitsHoldForThoseWhoWait(t *testing.T) {
 // Power-ons of other processes count until they are older than the window.
 func TestI10PowerOnsOfOthersCountAsLongAsTheWindow(t *testing.T) {
 	t.Parallel()
-	rack := PowerGroup{"rack r1", 1}
+	rack := power.Group{"rack r1", 1}
 	for name, tt := range map[string]struct {
 		ago  time.Duration
 		want string
@@ -168,12 +170,12 @@ func TestI10PowerOnsOfOthersCountAsLongAsTheWindow(t *testing.T) {
 		"long ago":                           {time.Hour, "a 0"},
 		"in the future: the clock went back": {-time.Hour, "a 10"},
 	} {
-		for _, groups := range [][]PowerGroup{nil, {rack}} {
+		for _, groups := range [][]power.Group{nil, {rack}} {
 			t.Run(fmt.Sprint(name, groups), func(t *testing.T) {
 				t.Parallel()
 				synctest.Test(t, func(t *testing.T) {
 					parallel := 1 + 8*len(groups) // if there are groups, they must be full first
-					q := &queue{window: NewPowerWindow(Power{Parallel: parallel, Window: 10 * time.Second})}
+					q := &queue{window: power.NewWindow(power.Limits{Parallel: parallel, Window: 10 * time.Second})}
 					start := time.Now()
 					q.window.Note(start.Add(-tt.ago), groups...)
 					q.join(t.Context(), "a", groups...)
@@ -192,21 +194,21 @@ func TestI10PowerOnsOfOthersCountAsLongAsTheWindow(t *testing.T) {
 func TestTheBreakersOfANodeAreItsChassisAndItsRack(t *testing.T) {
 	t.Parallel()
 	labels := map[string]string{"rack": "r7"}
-	both := Power{PerChassis: 2, PerRack: 3, RackLabel: "rack"}
+	both := power.Limits{PerChassis: 2, PerRack: 3, RackLabel: "rack"}
 	for name, tt := range map[string]struct {
-		power  Power
+		power  power.Limits
 		labels map[string]string
 		serial string
-		want   []PowerGroup
+		want   []power.Group
 	}{
-		"both":                          {both, labels, " s1 ", []PowerGroup{{"chassis S1", 2}, {"rack r7", 3}}},
-		"no limit of a chassis":         {Power{PerRack: 3, RackLabel: "rack"}, labels, "S1", []PowerGroup{{"rack r7", 3}}},
-		"no limit of a rack":            {Power{PerChassis: 2, RackLabel: "rack"}, labels, "S1", []PowerGroup{{"chassis S1", 2}}},
-		"a placeholder is no chassis":   {both, labels, "To be filled by O.E.M.", []PowerGroup{{"rack r7", 3}}},
-		"without the label, in no rack": {both, nil, "S1", []PowerGroup{{"chassis S1", 2}}},
-		"another label":                 {Power{PerRack: 3, RackLabel: "row"}, labels, "S1", nil},
+		"both":                          {both, labels, " s1 ", []power.Group{{"chassis S1", 2}, {"rack r7", 3}}},
+		"no limit of a chassis":         {power.Limits{PerRack: 3, RackLabel: "rack"}, labels, "S1", []power.Group{{"rack r7", 3}}},
+		"no limit of a rack":            {power.Limits{PerChassis: 2, RackLabel: "rack"}, labels, "S1", []power.Group{{"chassis S1", 2}}},
+		"a placeholder is no chassis":   {both, labels, "To be filled by O.E.M.", []power.Group{{"rack r7", 3}}},
+		"without the label, in no rack": {both, nil, "S1", []power.Group{{"chassis S1", 2}}},
+		"another label":                 {power.Limits{PerRack: 3, RackLabel: "row"}, labels, "S1", nil},
 	} {
-		c := atWork(t, Identified, stepNone)
+		c := atWork(t, lifecycle.Identified, stepNone)
 		c.SetLimits(tt.power, Budgets{})
 		n := c.env.active.nodes["a/node-1"]
 		n.Labels, n.record.Facts = tt.labels, identity.Facts{Serial: tt.serial}
@@ -230,10 +232,10 @@ func TestI10NoWindowHasMorePowerOnsThanItsLimits(t *testing.T) {
 
 func randomWindow(t *testing.T, rng *rand.Rand) {
 	t.Helper()
-	limits := Power{Parallel: 1 + rng.IntN(4), Window: time.Duration(1+rng.IntN(20)) * time.Second}
-	groups := []PowerGroup{{"rack r1", 1 + rng.IntN(3)}, {"rack r2", 1 + rng.IntN(3)}, {"chassis S1", 1 + rng.IntN(2)}, {"chassis S2", 1}}
-	of := map[string][]PowerGroup{}
-	q := &queue{window: NewPowerWindow(limits)}
+	limits := power.Limits{Parallel: 1 + rng.IntN(4), Window: time.Duration(1+rng.IntN(20)) * time.Second}
+	groups := []power.Group{{"rack r1", 1 + rng.IntN(3)}, {"rack r2", 1 + rng.IntN(3)}, {"chassis S1", 1 + rng.IntN(2)}, {"chassis S2", 1}}
+	of := map[string][]power.Group{}
+	q := &queue{window: power.NewWindow(limits)}
 	stay := 0
 	for range rng.IntN(limits.Parallel + 1) { // power-ons of an earlier controller
 		at := time.Now().Add(-time.Duration(rng.IntN(20_000)) * time.Millisecond)
@@ -261,11 +263,11 @@ func randomWindow(t *testing.T, rng *rand.Rand) {
 		time.Sleep(time.Duration(rng.IntN(3000)) * time.Millisecond)
 	}
 	q.work.Wait()
-	byGroup := map[PowerGroup][]time.Time{}
+	byGroup := map[power.Group][]time.Time{}
 	in := map[string]bool{}
 	for _, a := range q.let {
 		in[a.name] = true
-		for _, g := range append([]PowerGroup{{"", limits.Parallel}}, of[a.name]...) {
+		for _, g := range append([]power.Group{{"", limits.Parallel}}, of[a.name]...) {
 			byGroup[g] = append(byGroup[g], a.at)
 		}
 	}

@@ -4,13 +4,15 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/talos-provision/provision/provisioner/safety/power"
 )
 
 // I10: In no period of the window's length are more than Parallel power-ons admitted, however many
 // nodes wait.
 func TestI10PowerOnsPerWindowAreBounded(t *testing.T) {
 	t.Parallel()
-	for name, limits := range map[string]Power{
+	for name, limits := range map[string]power.Limits{
 		"one at a time": {Parallel: 1, Window: 10 * time.Second},
 		"eight":         {Parallel: 8, Window: 10 * time.Second},
 		"with jitter":   {Parallel: 3, Window: 5 * time.Second, Jitter: 2 * time.Second},
@@ -18,7 +20,7 @@ func TestI10PowerOnsPerWindowAreBounded(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const nodes = 40
-				window := NewPowerWindow(limits)
+				window := power.NewWindow(limits)
 				admitted := make(chan time.Time, nodes)
 				for range nodes {
 					go func() {
@@ -49,7 +51,7 @@ func TestNoWindowMeansNoLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
-		window := NewPowerWindow(Power{Parallel: 1})
+		window := power.NewWindow(power.Limits{Parallel: 1})
 		for range 100 {
 			if err := window.Wait(t.Context()); err != nil {
 				t.Fatal(err)

@@ -10,7 +10,9 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -49,9 +51,9 @@ func (env *environment) findUnbooted(ctx context.Context, cluster string) (found
 
 // awaitsFirstBoot is false for a node that its operator has taken over after --until configured.
 func awaitsFirstBoot(r store.Node) bool {
-	isInstalling := State(r.State) == Configured || step(r.Step) == stepApplying
-	hasTimedOut := Cause(r.Cause) == CauseNotInstalled || Cause(r.Cause) == CauseNetworkAgain
-	return Goal(r.Goal) != UntilConfigured && (isInstalling || hasTimedOut)
+	isInstalling := lifecycle.State(r.State) == lifecycle.Configured || step(r.Step) == stepApplying
+	hasTimedOut := api.Cause(r.Cause) == api.CauseNotInstalled || api.Cause(r.Cause) == api.CauseNetworkAgain
+	return api.Goal(r.Goal) != api.UntilConfigured && (isInstalling || hasTimedOut)
 }
 
 // advisePowerCut names all of them, because etcd is not bootstrapped while any control plane is silent.

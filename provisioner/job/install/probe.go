@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -25,7 +27,7 @@ func (nb *networkBoot) probe(ctx context.Context) (transition, error) {
 	switch o.State {
 	case talos.Maintenance:
 		if n.bootedOver && n.env.confirm(n.Node, o) == "" {
-			return transition{}, failed(CauseMaintenanceAgain, "it was booted over its installation, and its disk has no config: it is in maintenance mode at %s. Nothing was written", host)
+			return transition{}, failed(api.CauseMaintenanceAgain, "it was booted over its installation, and its disk has no config: it is in maintenance mode at %s. Nothing was written", host)
 		}
 		if nb.obstacle = n.env.confirm(n.Node, o); nb.obstacle != "" {
 			return transition{}, nil
@@ -39,7 +41,7 @@ func (nb *networkBoot) probe(ctx context.Context) (transition, error) {
 				return transition{}, err
 			}
 		}
-		return transition{State: Maintenance, Message: confirmation(host, o)}, nil
+		return transition{State: lifecycle.Maintenance, Message: confirmation(host, o)}, nil
 	case talos.Configured:
 		fetched, known := nb.runsFetchedConfig(ctx, host)
 		if fetched {
@@ -48,7 +50,7 @@ func (nb *networkBoot) probe(ctx context.Context) (transition, error) {
 		loaded := stages[n.trace.observed().stage].rank >= stages[stageInitramfs].rank
 		if n.bootedOver && loaded {
 			n.rememberAddress(host, n.TalosVersion)
-			return transition{State: Installed, Message: "runs Talos " + n.TalosVersion + " from the network, over its installation"}, nil
+			return transition{State: lifecycle.Installed, Message: "runs Talos " + n.TalosVersion + " from the network, over its installation"}, nil
 		}
 		bootedConfigured := loaded && known
 		if bootedConfigured && !n.wipes() {

@@ -1,6 +1,9 @@
 package install
 
-import "github.com/talos-provision/provision/pxe/dhcp"
+import (
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/pxe/dhcp"
+)
 
 // ObserveProblem makes an event from a problem that DHCP reports about a node that is being booted,
 // for example a boot loop. Problems of other machines are only logged.
@@ -25,5 +28,5 @@ func (nb *networkBoot) followProblem() transition {
 
 	record := n.snapshot()
 
-	return transition{State: State(record.State), Step: step(record.Step), Message: problem}
+	return transition{State: lifecycle.State(record.State), Step: step(record.Step), Message: problem}
 }

@@ -5,6 +5,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/pxe/dhcp"
 )
 
@@ -15,16 +17,16 @@ func TestAProblemOfDHCPIsAnEventOfTheNode(t *testing.T) {
 		return dhcp.Problem{Kind: dhcp.BootLoop, MAC: mac, Message: "it loads iPXE again and again"}
 	}
 	for name, tc := range map[string]struct {
-		state   State
+		state   lifecycle.State
 		problem dhcp.Problem
 		told    bool
 	}{
-		"of the node's machine": {PowerCycled, loop(board1.MACs[0]), true},
-		"while it boots":        {Booting, loop(board1.MACs[0]), true},
-		"of its neighbour":      {PowerCycled, loop(board2.MACs[0]), false},
-		"of a stranger":         {PowerCycled, loop("02:00:00:00:00:09"), false},
-		"of nobody":             {PowerCycled, loop(""), false},
-		"it is not armed":       {Identified, loop(board1.MACs[0]), false},
+		"of the node's machine": {lifecycle.PowerCycled, loop(board1.MACs[0]), true},
+		"while it boots":        {lifecycle.Booting, loop(board1.MACs[0]), true},
+		"of its neighbour":      {lifecycle.PowerCycled, loop(board2.MACs[0]), false},
+		"of a stranger":         {lifecycle.PowerCycled, loop("02:00:00:00:00:09"), false},
+		"of nobody":             {lifecycle.PowerCycled, loop(""), false},
+		"it is not armed":       {lifecycle.Identified, loop(board1.MACs[0]), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -48,13 +50,13 @@ func TestAProblemOfDHCPIsAnEventOfTheNode(t *testing.T) {
 // If a machine asked DHCP and no address was left, the failure does not blame its cable.
 func TestAMachineWithoutAnAddressFailsForThat(t *testing.T) {
 	t.Parallel()
-	c := atWork(t, PowerCycled, stepNone)
+	c := atWork(t, lifecycle.PowerCycled, stepNone)
 	n := pipelineOf(c, "a/node-1")
-	if cause, _ := n.networkBoot.stuck(); cause != CauseNoDHCP {
+	if cause, _ := n.networkBoot.stuck(); cause != api.CauseNoDHCP {
 		t.Errorf("without a request the cause is %q", cause)
 	}
 	c.ObserveProblem(dhcp.Problem{Kind: dhcp.PoolExhausted, MAC: board1.MACs[0], Message: "all addresses of the range are in use"})
-	if cause, reason := n.networkBoot.stuck(); cause != CauseNoAddress || reason != "all addresses of the range are in use" {
+	if cause, reason := n.networkBoot.stuck(); cause != api.CauseNoAddress || reason != "all addresses of the range are in use" {
 		t.Errorf("the cause is %q: %s", cause, reason)
 	}
 }

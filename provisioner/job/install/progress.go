@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )
@@ -86,12 +87,12 @@ func (nb *networkBoot) followProgress() transition {
 	n := nb.node
 
 	p := n.trace.change(func(seen *requests) { seen.progress = nil }).progress
-	if p == nil || n.State() != Booting {
+	if p == nil || n.State() != lifecycle.Booting {
 		return transition{}
 	}
 	_, word := imageOf(p.File)
 	return transition{
-		State: Booting, Step: step(n.snapshot().Step), Message: fmt.Sprintf("%s %d %% of %s", word, percent(*p), size(p.Total)),
+		State: lifecycle.Booting, Step: step(n.snapshot().Step), Message: fmt.Sprintf("%s %d %% of %s", word, percent(*p), size(p.Total)),
 		Change: func(r *store.Node) { r.Progress = p },
 	}
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )
@@ -14,7 +16,7 @@ import (
 // A report about a download becomes an event only if it is worth one.
 func TestProgressIsToldNowAndThen(t *testing.T) {
 	t.Parallel()
-	c := atWork(t, Booting, "script")
+	c := atWork(t, lifecycle.Booting, "script")
 	n, start := c.env.active.nodes["a/node-1"], time.Unix(1700000000, 0)
 	for _, s := range []struct {
 		what  string
@@ -47,22 +49,22 @@ func TestProgressIsTheNodesThatAskedFromThere(t *testing.T) {
 		return httpboot.Progress{Source: netip.MustParseAddr(source), Name: name, Bytes: 32_800_000, Size: 82_000_000}
 	}
 	for what, tc := range map[string]struct {
-		state  State
+		state  lifecycle.State
 		report httpboot.Progress
 		want   store.Node
 	}{
-		"its own": {Booting, report("10.0.0.77"), store.Node{
-			State: string(Booting), Step: string(stageKernel), Message: "initramfs 40 % of 82 MB",
+		"its own": {lifecycle.Booting, report("10.0.0.77"), store.Node{
+			State: string(lifecycle.Booting), Step: string(stageKernel), Message: "initramfs 40 % of 82 MB",
 			Progress: &store.Progress{File: "initramfs-amd64.xz", Bytes: 32_800_000, Total: 82_000_000},
 		}},
-		"a stranger's":             {Booting, report("10.0.0.78"), store.Node{}},
-		"it is no longer armed":    {Maintenance, report("10.0.0.77"), store.Node{}},
-		"an iPXE binary":           {Booting, httpboot.Progress{Source: netip.MustParseAddr("10.0.0.77"), Name: "snponly.efi", Bytes: 1, Size: 9}, store.Node{}},
-		"of a file without a size": {Booting, httpboot.Progress{Source: netip.MustParseAddr("10.0.0.77"), Name: name, Bytes: 1}, store.Node{}},
+		"a stranger's":             {lifecycle.Booting, report("10.0.0.78"), store.Node{}},
+		"it is no longer armed":    {lifecycle.Maintenance, report("10.0.0.77"), store.Node{}},
+		"an iPXE binary":           {lifecycle.Booting, httpboot.Progress{Source: netip.MustParseAddr("10.0.0.77"), Name: "snponly.efi", Bytes: 1, Size: 9}, store.Node{}},
+		"of a file without a size": {lifecycle.Booting, httpboot.Progress{Source: netip.MustParseAddr("10.0.0.77"), Name: name, Bytes: 1}, store.Node{}},
 	} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
-			c := atWork(t, Booting, step(stageKernel))
+			c := atWork(t, lifecycle.Booting, step(stageKernel))
 			n := pipelineOf(c, "a/node-1")
 			c.Direct(t.Context(), ask(board1))
 			n.record.State = string(tc.state)
@@ -82,14 +84,14 @@ func TestProgressIsTheNodesThatAskedFromThere(t *testing.T) {
 // A signed image contains kernel and initramfs.
 func TestAWholeImageIsTheLastStageBeforeTalos(t *testing.T) {
 	t.Parallel()
-	c := atWork(t, PowerCycled, stepNone)
+	c := atWork(t, lifecycle.PowerCycled, stepNone)
 	n := pipelineOf(c, "a/node-1")
 	c.Direct(t.Context(), ask(board1))
 	c.ObserveHTTP(httpboot.Transfer{Source: netip.MustParseAddr("10.0.0.77"), Name: "s/v/metal-amd64-secureboot-uki.efi", Method: "GET", Bytes: 100, Size: 100})
 	if got := n.trace.observed().stage; got != stageImage {
 		t.Errorf("stage %q, want %q", got, stageImage)
 	}
-	if cause, reason := n.networkBoot.stuck(); cause != CauseMedium || reason != "last progress: its image was downloaded" {
+	if cause, reason := n.networkBoot.stuck(); cause != api.CauseMedium || reason != "last progress: its image was downloaded" {
 		t.Errorf("stuck: %s: %s", cause, reason)
 	}
 }

@@ -6,12 +6,9 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 )
-
-// ByBMCAddress means that only the address of its BMC identifies a machine. Nothing was known to
-// compare with what the BMC reported.
-const ByBMCAddress identity.Key = "BMC address only"
 
 // identifiedBy returns the strongest value that the machine behind a node's BMC shares with what
 // was known before. This is known from the inventory, or from earlier work on the machine. If that is
@@ -24,7 +21,7 @@ func (env *environment) identifiedBy(n inventory.Node, reported identity.Facts, 
 	key, agrees, _ := identity.Compare(known, reported)
 	switch bySerial := key == identity.KeySerial || key == identity.KeyChassisSerial; {
 	case !agrees:
-		return ByBMCAddress
+		return api.ByBMCAddress
 	case bySerial && !env.fleet.IsNode(n, identity.Facts{Serial: n.Serial}):
 		return cmp.Or(env.fleet.Match(reported).Key, key)
 	}
@@ -39,14 +36,8 @@ func personNeeded(p PlanNode) string {
 		return ""
 	case p.Was != "":
 		return "it was " + p.Was + " before"
-	case p.IdentifiedBy == ByBMCAddress:
+	case p.IdentifiedBy == api.ByBMCAddress:
 		return "it is identified only by its BMC address"
 	}
 	return ""
-}
-
-// OnByAddressOnly reports whether a run would power cycle a machine that is on and that only the
-// address of its BMC identifies. With one wrong digit in this address, it would be another server.
-func (p PlanNode) OnByAddressOnly() bool {
-	return p.Action == ActionInstall && p.Power == string(bmc.On) && p.IdentifiedBy == ByBMCAddress
 }

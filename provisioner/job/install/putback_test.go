@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -36,8 +37,8 @@ func TestI6AMachineIsSwitchedOnAgainWhenItsPowerCycleFails(t *testing.T) {
 					l.onEvent = nil
 					summary, err = l.run(l.open(), l.request("a"))
 				}
-				if err != nil || len(summary.Failed) != 1 || Cause(summary.Failed[0].Cause) != CauseOverrideNotKept {
-					t.Errorf("%+v, %v; want it failed because of %q", summary, err, CauseOverrideNotKept)
+				if err != nil || len(summary.Failed) != 1 || api.Cause(summary.Failed[0].Cause) != api.CauseOverrideNotKept {
+					t.Errorf("%+v, %v; want it failed because of %q", summary, err, api.CauseOverrideNotKept)
 				}
 				time.Sleep(time.Hour) // in fake time
 				l.close()

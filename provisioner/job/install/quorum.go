@@ -6,8 +6,10 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // A control plane that is reinstalled loses its copy of the cluster's data. Therefore another one
@@ -45,10 +47,10 @@ func (idn *identification) awaitEtcdTurn(ctx context.Context) error {
 			return transition{}, err
 		}
 		_, refusals := preflight.Check(m, preflight.Reinstall, idn.permits.consent(m))
-		i := slices.IndexFunc(refusals, func(r preflight.Refusal) bool { return failureOf(r).Cause == CauseEtcd })
+		i := slices.IndexFunc(refusals, func(r preflight.Refusal) bool { return failureOf(r).Cause == api.CauseEtcd })
 		switch {
 		case i < 0: // the preflight before the power cycle decides about the rest
-			return transition{State: Pending}, nil
+			return transition{State: lifecycle.Pending}, nil
 		case told != nil && told.Error() == failureOf(refusals[i]).Error():
 			return transition{}, nil
 		}
@@ -88,11 +90,11 @@ func (pc *powerCycle) leaveEtcd(ctx context.Context) (transition, error) {
 	by, err := pc.permits.removeMember(ctx)
 	switch {
 	case err != nil:
-		return transition{}, pc.bmc.disarm(ctx, failed(CauseEtcd, "%w; it was not powered off", err))
+		return transition{}, pc.bmc.disarm(ctx, failed(api.CauseEtcd, "%w; it was not powered off", err))
 	case by == "":
-		return transition{State: Armed, Step: stepPoweringOff, Message: "was not an etcd member; " + pc.cycleWords()}, nil
+		return transition{State: lifecycle.Armed, Step: stepPoweringOff, Message: "was not an etcd member; " + pc.cycleWords()}, nil
 	}
-	return transition{State: Armed, Step: stepPoweringOff, Message: by + " removed it from etcd; " + pc.cycleWords()}, nil
+	return transition{State: lifecycle.Armed, Step: stepPoweringOff, Message: by + " removed it from etcd; " + pc.cycleWords()}, nil
 }
 
 // removeMember lets another control plane remove the node from etcd. It returns that one's name, or "" if the

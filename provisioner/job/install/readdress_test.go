@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 )
 
@@ -25,7 +27,7 @@ func TestANodeWhoseLeaseIsAnotherServersIsWarnedOfInThePlan(t *testing.T) {
 		"with an ip":          {ip: "10.0.0.1"},
 	} {
 		pl := &planner{env: newEnvironment(Options{Leases: tt.leases})}
-		plan := Plan{Nodes: []PlanNode{{Action: ActionInstall, Until: UntilReady, node: inventory.Node{Name: "node-1", IP: tt.ip}}}}
+		plan := Plan{Nodes: []PlanNode{{Action: api.ActionInstall, Until: api.UntilReady, node: inventory.Node{Name: "node-1", IP: tt.ip}}}}
 
 		pl.judgeAddresses(t.Context(), &plan, machines.New(nil, nil))
 
@@ -38,7 +40,7 @@ func TestANodeWhoseLeaseIsAnotherServersIsWarnedOfInThePlan(t *testing.T) {
 func TestANodeThatMayHaveAnotherLeaseGetsAReservationBeforeAnyWipe(t *testing.T) {
 	t.Parallel()
 
-	_, n, _ := inLife(t, &site{}, Configured, stepNone)
+	_, n, _ := inLife(t, &site{}, lifecycle.Configured, stepNone)
 	n.IP = ""
 	n.record.Address = "10.0.0.77"
 	n.record.BootMAC = board1.MACs[0]

@@ -10,8 +10,10 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	health "github.com/talos-provision/provision/provisioner/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/talos/machinestatus"
 )
@@ -59,7 +61,7 @@ func (jn *join) awaitService(ctx context.Context) (transition, error) {
 	next, err := jn.awaitReady(ctx)
 
 	mayBeDrained := jn.guards.works || jn.node.snapshot().Reinstall
-	if err != nil || next.State != Ready || !mayBeDrained || jn.node.env.current().Guards == nil {
+	if err != nil || next.State != lifecycle.Ready || !mayBeDrained || jn.node.env.current().Guards == nil {
 		return next, err
 	}
 
@@ -113,10 +115,10 @@ func (jn *join) lookReady(ctx context.Context) (transition, error) {
 		jn.waiting.unregistered = !running.Kubernetes.Registered && !running.Kubernetes.Unregistered
 		jn.waiting.nodeNotReady = running.Kubernetes.Registered && !running.Kubernetes.Ready
 		if n.run.steps.failure() != nil && jn.awaitsNetwork(running) {
-			return transition{State: Installed, Step: stepNoNetwork, Message: "runs as " + running.Kubernetes.Name + " in Kubernetes, and is not Ready: the bootstrap steps have stopped"}, nil
+			return transition{State: lifecycle.Installed, Step: stepNoNetwork, Message: "runs as " + running.Kubernetes.Name + " in Kubernetes, and is not Ready: the bootstrap steps have stopped"}, nil
 		}
 		if n.defaultGoal && jn.awaitsNetwork(running) {
-			return transition{State: Installed, Step: stepNoNetwork, Message: fmt.Sprintf("runs as %s in Kubernetes, which has no CNI, as set in the machine configs: install the CNI now, with the kubeconfig of %s", running.Kubernetes.Name, advice.Kubeconfig.Of(n.Cluster).Inline())}, nil
+			return transition{State: lifecycle.Installed, Step: stepNoNetwork, Message: fmt.Sprintf("runs as %s in Kubernetes, which has no CNI, as set in the machine configs: install the CNI now, with the kubeconfig of %s", running.Kubernetes.Name, advice.Kubeconfig.Of(n.Cluster).Inline())}, nil
 		}
 		if jn.obstacle = jn.findObstacle(ctx, host, running); jn.obstacle != "" {
 			if err := jn.tellCauses(ctx); err != nil {
@@ -135,7 +137,7 @@ func (jn *join) lookReady(ctx context.Context) (transition, error) {
 		if jn.pod.unverified != "" {
 			message += "; it is not verified that it starts pods: " + jn.pod.unverified
 		}
-		return transition{State: Ready, Message: message}, nil
+		return transition{State: lifecycle.Ready, Message: message}, nil
 	}
 	jn.ailments = nil
 	jn.waiting.nodeNotReady = false
@@ -172,7 +174,7 @@ func describeUnready(m *observation.Machine) string {
 	if text != "" || installingOn(m.Known) == nil {
 		return text
 	}
-	if text = describeFindings(findAilments(m.Node, m.Running)); text == "" && Cause(m.Record.Cause) == CauseNotReady {
+	if text = describeFindings(findAilments(m.Node, m.Running)); text == "" && api.Cause(m.Record.Cause) == api.CauseNotReady {
 		return "it has not been seen Ready yet" // only a run starts a pod
 	}
 	return text
@@ -229,7 +231,7 @@ func (jn *join) readyFailed(ctx context.Context) (transition, error) {
 		return transition{}, jn.explainStall(timeout)
 	}
 	if waits := jn.etcd.obstacle; waits != "" {
-		failure := failed(CauseBootstrap, "etcd was not bootstrapped within %s: %s", timeout, jn.waiting.withCrashes(waits))
+		failure := failed(api.CauseBootstrap, "etcd was not bootstrapped within %s: %s", timeout, jn.waiting.withCrashes(waits))
 		if jn.waiting.awaitsKubelet {
 			failure.Hint = "check kubernetesVersion, its time servers, the kubelet's flags, and that it can pull " +
 				cmp.Or(n.config.Images()[talos.Kubelet], "the kubelet") + "; then " + advice.Install.Of(n.Cluster).Inline() + " continues"
@@ -237,7 +239,7 @@ func (jn *join) readyFailed(ctx context.Context) (transition, error) {
 
 		return transition{}, failure
 	}
-	failure := failed(CauseNotReady, "after %s %s", timeout, appendClause(jn.waiting.withCrashes(jn.obstacle), jn.manifests.obstacle))
+	failure := failed(api.CauseNotReady, "after %s %s", timeout, appendClause(jn.waiting.withCrashes(jn.obstacle), jn.manifests.obstacle))
 	if causes := jn.readCauses(ctx); causes != "" {
 		failure.Err = fmt.Errorf("%w; %s", failure.Err, causes)
 	}
@@ -294,9 +296,9 @@ func isAboutStaticPod(f health.Finding) bool { return health.IsAboutStaticPod(f.
 func (jn *join) explainStall(timeout time.Duration) *Failure {
 	stall := jn.waiting.stall
 
-	f := failed(CauseNotReady, "after %s, %s", timeout, stall.Describe())
+	f := failed(api.CauseNotReady, "after %s, %s", timeout, stall.Describe())
 	if jn.etcd.obstacle != "" {
-		f.Cause = CauseBootstrap
+		f.Cause = api.CauseBootstrap
 	}
 
 	work := "make the registry or its mirror reachable from the node, or correct them in the machine config"
@@ -324,9 +326,9 @@ func (an *activeNodes) clusterGrows(cluster string, timeout time.Duration) bool 
 			continue
 		}
 		record := n.snapshot()
-		state := State(record.State)
-		underway := !state.GivenUp() && !n.done() && state.Rank() < Installed.Rank()
-		endedWait := state == Installed || Cause(record.Cause) == CauseNotInstalled
+		state := lifecycle.State(record.State)
+		underway := !state.GivenUp() && !n.done() && state.Rank() < lifecycle.Installed.Rank()
+		endedWait := state == lifecycle.Installed || api.Cause(record.Cause) == api.CauseNotInstalled
 		fresh := endedWait && time.Since(record.Since) < timeout
 		if underway || fresh {
 			return true

@@ -10,10 +10,12 @@ import (
 
 	"github.com/blang/semver/v4"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/approval"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -31,7 +33,7 @@ func (pl *planner) checkFit(ctx context.Context, p PlanNode, m *observation.Mach
 		return nil, ""
 	}
 	if remedy, err := p.config.CheckBoot(p.node); err != nil {
-		refusal = held(CauseMachineConfig, "it was not wiped, because it would not come back: %w", err)
+		refusal = held(api.CauseMachineConfig, "it was not wiped, because it would not come back: %w", err)
 		refusal.Hint = remedy
 		return refusal, ""
 	}
@@ -52,7 +54,7 @@ func (env *environment) findInstallDisk(ctx context.Context, config machineconfi
 		err = fmt.Errorf("its install disk %s is a remote volume, which is missing in maintenance mode", target.DevPath)
 	}
 	if err != nil {
-		return env.withDiskHint(m.Node, nil, held(CauseInstallDisk, "it was not wiped, because it could not be installed afterwards: %w", err)), ""
+		return env.withDiskHint(m.Node, nil, held(api.CauseInstallDisk, "it was not wiped, because it could not be installed afterwards: %w", err)), ""
 	}
 	if m.Disks, m.InstallDisk = disks, target.DevPath; target.Members != nil {
 		m.Mirror = target
@@ -113,7 +115,7 @@ func (pl *planner) judgeWipe(ctx context.Context, p PlanNode, m *observation.Mac
 	if unknown != "" {
 		reason = append(reason, unknown)
 	}
-	return p.decide(ActionInstall, strings.Join(reason, "; "))
+	return p.decide(api.ActionInstall, strings.Join(reason, "; "))
 }
 
 // warnOfWipe says what is doubtful about the machine, whatever its role is.
@@ -148,11 +150,11 @@ func (pl *planner) checkSameMachine(p PlanNode, m *observation.Machine, unfinish
 	r, errRecord := before.Record(pl.env.opts.Store)
 	switch err := errors.Join(errMachine, errRecord); {
 	case err != nil:
-		return held(CauseInternal, "read which machine run %s was reinstalling: %w", unfinished, err)
+		return held(api.CauseInternal, "read which machine run %s was reinstalling: %w", unfinished, err)
 	case before.ID == m.Known.ID || r.Run != unfinished || !r.Reinstall || !touched(r):
 		return pl.checkApprovedName(p, m)
 	}
-	f := held(CauseIdentity, "run %s started reinstalling it, and its BMC at %s now reports another machine", unfinished, p.BMC)
+	f := held(api.CauseIdentity, "run %s started reinstalling it, and its BMC at %s now reports another machine", unfinished, p.BMC)
 	f.Hint = "fix bmc.address or the cabling; to wipe this machine, pass it to --reinstall again"
 	return f
 }
@@ -161,7 +163,7 @@ func (pl *planner) checkSameMachine(p PlanNode, m *observation.Machine, unfinish
 func (pl *planner) checkApprovedName(p PlanNode, m *observation.Machine) *Failure {
 	run, _, err := pl.env.opts.Store.UnfinishedRun(p.Cluster, pl.env.opts.Site)
 	if err != nil {
-		return held(CauseInternal, "read the unfinished run of %s: %w", p.Cluster, err)
+		return held(api.CauseInternal, "read the unfinished run of %s: %w", p.Cluster, err)
 	}
 	approved := cmp.Or(run.Approved, &approval.Plan{})
 	byName, _ := approved.Find(p.Node, "")
@@ -172,12 +174,12 @@ func (pl *planner) checkApprovedName(p PlanNode, m *observation.Machine) *Failur
 	}
 	known, err := pl.env.opts.Store.Machines()
 	if err != nil {
-		return held(CauseInternal, "read which machine run %s was reinstalling: %w", run.ID, err)
+		return held(api.CauseInternal, "read which machine run %s was reinstalling: %w", run.ID, err)
 	}
 	if !slices.ContainsFunc(known, func(k store.Machine) bool { return k.ID == byName.ID }) { // the run died before it stored one
 		return nil
 	}
-	f := held(CauseIdentity, "run %s was to reinstall another machine, which had the name %s then", run.ID, p.Node)
+	f := held(api.CauseIdentity, "run %s was to reinstall another machine, which had the name %s then", run.ID, p.Node)
 	f.Hint = "check whether node files were swapped or renamed, and pass the present name of the machine that you mean to --reinstall"
 	return f
 }
@@ -204,7 +206,7 @@ func (idn *identification) pullInstaller(ctx context.Context) error {
 	if idn.pulled = true; err == nil || errors.Is(err, talos.ErrNotSupported) || ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return held(CauseInstaller, "it was not wiped, because it cannot pull its installer: %w", err)
+	return held(api.CauseInstaller, "it was not wiped, because it cannot pull its installer: %w", err)
 }
 
 // isFormer reports whether the running installation is the one that the run had to wipe. A new
@@ -217,5 +219,5 @@ func (n *node) isFormer(running talos.Running) bool {
 // reinstalledAlready reports whether the unfinished run has already wiped and installed the
 // machine. Repeating the command must not wipe it again (I8).
 func reinstalledAlready(r store.Node, unfinished string) bool {
-	return unfinished != "" && r.Run == unfinished && r.Reinstall && State(r.State).Rank() >= Configured.Rank()
+	return unfinished != "" && r.Run == unfinished && r.Reinstall && lifecycle.State(r.State).Rank() >= lifecycle.Configured.Rank()
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
@@ -16,7 +17,7 @@ import (
 // judgeConfig compares the config that a node is to be installed with, its past and its NICs. It refuses one that has lost
 // patches (I20), and names the keys that a reinstallation changes.
 func (pl *planner) judgeConfig(ctx context.Context, p PlanNode, m *observation.Machine) PlanNode {
-	if p.Action != ActionInstall && p.Action != ActionConfigure || p.config.Data() == nil {
+	if p.Action != api.ActionInstall && p.Action != api.ActionConfigure || p.config.Data() == nil {
 		return p
 	}
 	var found drift.Node
@@ -33,7 +34,7 @@ func (pl *planner) judgeConfig(ctx context.Context, p PlanNode, m *observation.M
 	}
 	switch problem, is := errors.AsType[*machineconfig.Problem](err); {
 	case is && (problem.Finding.Rule == inventory.RuleConfigUnread || problem.Finding.Rule == inventory.RuleConfigMissing):
-		f := failed(CauseMachineConfig, "%s", problem.Finding.Message)
+		f := failed(api.CauseMachineConfig, "%s", problem.Finding.Message)
 		f.Hint, p.Destroys, p.MayBeInUse = problem.Finding.Hint, nil, false
 		return p.refuse(f)
 	case err != nil:

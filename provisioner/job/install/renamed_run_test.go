@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func TestI22ADaemonContinuesAnInstallationUnderTheNewNameOfItsCluster(t *testing.T) {
@@ -20,10 +20,10 @@ func TestI22ADaemonContinuesAnInstallationUnderTheNewNameOfItsCluster(t *testing
 				defer h.report()
 				defer h.kill()
 				c := h.clusters[0]
-				h.runInstall(h.other(c), web.RunRequest{}, 0)
+				h.runInstall(h.other(c), api.RunRequest{}, 0)
 				h.world.ResetByHand(c.label, true)
 				h.command(daemon.Boots, func(ctx context.Context, d *daemon.Daemon) {
-					request := web.RunRequest{Cluster: c.name}
+					request := api.RunRequest{Cluster: c.name}
 					answer, err := d.Plan(ctx, request)
 					h.must(err)
 					request.Digest = answer.Digest

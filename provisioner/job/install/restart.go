@@ -6,6 +6,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // A node with bmc.neverOff is restarted in place of a power cycle. It goes from stepPoweringOff, in which
@@ -33,7 +34,7 @@ func (pc *powerCycle) prepareRestart(ctx context.Context) (transition, error) {
 	}
 	pc.node.beginAttempt()
 	pc.restartDue = true
-	return transition{State: Armed, Step: stepPoweringOn, Message: "restarting"}, nil
+	return transition{State: lifecycle.Armed, Step: stepPoweringOn, Message: "restarting"}, nil
 }
 
 // restart sends the restart once. A BMC that shares a port may lose its answer because of the restart, so

@@ -10,6 +10,8 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -68,48 +70,48 @@ func (s *sim) killAtRestart(sends bool, r Request) {
 
 func TestAServerThatMustNeverBeOffIsRestarted(t *testing.T) {
 	t.Parallel()
-	reaches := func(t *testing.T, s *sim, want State) {
+	reaches := func(t *testing.T, s *sim, want lifecycle.State) {
 		t.Helper()
-		if e := s.toMaintenance(); State(e.State) != want {
+		if e := s.toMaintenance(); lifecycle.State(e.State) != want {
 			t.Errorf("%+v, want %s", e, want)
 		}
 	}
 	withSharedPort(t, "once", redfishtest.Dell(), func(t *testing.T, s *sim, m *simServer) {
-		reaches(t, s, Maintenance)
+		reaches(t, s, lifecycle.Maintenance)
 		wantResets(t, m, "ForceRestart")
 	})
 	withSharedPort(t, "once, although the answer is lost", redfishtest.Dell(), func(t *testing.T, s *sim, m *simServer) {
 		m.bmc.Inject(redfishtest.Fault{Method: http.MethodPost, Path: "/redfish/v1/Systems/**", Action: redfishtest.CloseAfter()})
-		reaches(t, s, Maintenance)
+		reaches(t, s, lifecycle.Maintenance)
 		wantResets(t, m, "ForceRestart")
 	})
 	for name, sends := range map[string]bool{"I8: killed before the restart": false, "I8: killed after the restart": true} {
 		withSharedPort(t, name, redfishtest.Dell(), func(t *testing.T, s *sim, m *simServer) {
-			s.killAtRestart(sends, Request{Until: UntilMaintenance})
-			reaches(t, s, Maintenance)
+			s.killAtRestart(sends, Request{Until: api.UntilMaintenance})
+			reaches(t, s, lifecycle.Maintenance)
 			wantResets(t, m, "ForceRestart")
 		})
 	}
 	withSharedPort(t, "I8: killed before the restart of a running Talos", redfishtest.Dell(), func(t *testing.T, s *sim, m *simServer) {
 		m.configured, m.up = true, time.Now()
-		r := Request{Until: UntilMaintenance, AcceptDataLoss: true, Reinstall: map[string]bool{"a/node-1": true}}
+		r := Request{Until: api.UntilMaintenance, AcceptDataLoss: true, Reinstall: map[string]bool{"a/node-1": true}}
 		s.killAtRestart(false, r)
 		s.run(r, 3*time.Minute)
 		wantResets(t, m, "ForceRestart")
 	})
 	withSharedPort(t, "I15: not if a Talos answers by then", redfishtest.Dell(), func(t *testing.T, s *sim, m *simServer) {
 		s.onEvent = func(e store.Event) {
-			if State(e.State) == Armed {
+			if lifecycle.State(e.State) == lifecycle.Armed {
 				m.locked(func() { m.configured, m.up = true, time.Now() })
 			}
 		}
-		reaches(t, s, Held)
+		reaches(t, s, lifecycle.Held)
 		if wantResets(t, m); m.bmc.Override().Enabled != "Disabled" {
 			t.Error("it stays armed")
 		}
 	})
 	withSharedPort(t, "not if it can be armed only while off", redfishtest.HPE(), func(t *testing.T, s *sim, m *simServer) {
-		reaches(t, s, Failed)
+		reaches(t, s, lifecycle.Failed)
 		wantResets(t, m)
 	})
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -50,7 +52,7 @@ func TestI15AnAutomaticRunSwitchesNothingOffForABackup(t *testing.T) {
 		if _, err := l.run(l.open(), r); err != nil {
 			t.Fatal(err)
 		}
-		if off, record := l.deeds("", didOff), l.record("a/node-1"); len(off) != 0 || Cause(record.Cause) != CauseInUse {
+		if off, record := l.deeds("", didOff), l.record("a/node-1"); len(off) != 0 || api.Cause(record.Cause) != api.CauseInUse {
 			t.Errorf("%d power-offs, and the node is %s (%s); want none, and held as in use", len(off), record.State, record.Cause)
 		}
 	})
@@ -81,7 +83,7 @@ func TestARunEndsAlthoughItsInterruptedNodeWasInstalledByOthers(t *testing.T) {
 		defer l.close()
 		l.w.clusters["a"] = &cluster{talosconfig: true}
 		l.onEvent = func(e store.Event) {
-			if State(e.State) == PowerCycled {
+			if lifecycle.State(e.State) == lifecycle.PowerCycled {
 				l.kill()
 			}
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
@@ -52,7 +53,7 @@ type Request struct {
 	AllAtOnce bool
 	// Until is how far the run takes the nodes. If it is empty, nodes with a machine config are
 	// taken to ready, and the others to maintenance.
-	Until Goal
+	Until api.Goal
 	// Automatic means that no person asked for the run. Then nodes that are in doubt are left for a
 	// person.
 	Automatic bool

@@ -12,7 +12,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/support/storetest"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -136,7 +138,7 @@ func TestARunLetsGoOfItsNodesInTheEnd(t *testing.T) {
 func TestI6NothingIsTouchedOnceTheStateIsOutOfReach(t *testing.T) {
 	t.Parallel()
 	const soon, untilTheNextRequest = 5 * time.Second, 41 * time.Second // the machine boots, and nothing is stored meanwhile
-	for state, within := range map[State]time.Duration{Pending: soon, Identified: soon, Armed: soon, PowerCycled: untilTheNextRequest, Booting: untilTheNextRequest} {
+	for state, within := range map[lifecycle.State]time.Duration{lifecycle.Pending: soon, lifecycle.Identified: soon, lifecycle.Armed: soon, lifecycle.PowerCycled: untilTheNextRequest, lifecycle.Booting: untilTheNextRequest} {
 		t.Run(string(state), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
@@ -144,7 +146,7 @@ func TestI6NothingIsTouchedOnceTheStateIsOutOfReach(t *testing.T) {
 				l.power.Parallel = 1
 				var closed time.Time
 				l.onEvent = func(e store.Event) {
-					if State(e.State) == state && closed.IsZero() {
+					if lifecycle.State(e.State) == state && closed.IsZero() {
 						closed = time.Now()
 						_ = l.state.Close()
 					}
@@ -229,7 +231,7 @@ func TestI9TheStateHoldsNoMachineConfigAndNoToken(t *testing.T) {
 				c.env.opts.Delivery = delivery
 				c.SetInventory(Inventory{Nodes: l.nodes, Configs: configs{config}})
 				request := l.request("a")
-				request.Until = UntilConfigured
+				request.Until = api.UntilConfigured
 				summary, err := l.run(c, request)
 				if err != nil || len(summary.Done) != 1 {
 					t.Fatalf("%+v, %v", summary, err)
@@ -262,7 +264,7 @@ func TestI8NodesThatARunLeftInTheMiddleAreNotForgottenByOneOverOthers(t *testing
 		// The controller is killed while both nodes boot.
 		booting, killed := 0, make(chan struct{})
 		l.onEvent = func(e store.Event) {
-			if State(e.State) == PowerCycled && State(e.Previous) == Armed {
+			if lifecycle.State(e.State) == lifecycle.PowerCycled && lifecycle.State(e.Previous) == lifecycle.Armed {
 				if booting++; booting == 2 {
 					go func() { l.kill(); close(killed) }()
 				}
@@ -277,7 +279,7 @@ func TestI8NodesThatARunLeftInTheMiddleAreNotForgottenByOneOverOthers(t *testing
 		for _, r := range []Request{first, all} {
 			c = l.open()
 			plan, err := c.Plan(l.context(), r)
-			if err != nil || plan.Resumes == "" || plan.Nodes[len(plan.Nodes)-1].Action != ActionResume {
+			if err != nil || plan.Resumes == "" || plan.Nodes[len(plan.Nodes)-1].Action != api.ActionResume {
 				t.Fatalf("plan resumes %q, %v: want one that goes on with the run, also of the last node", plan.Resumes, err)
 			}
 			if _, err := c.Run(l.context(), plan); err != nil {
@@ -292,7 +294,7 @@ func TestI8NodesThatARunLeftInTheMiddleAreNotForgottenByOneOverOthers(t *testing
 			if n, attempts := len(l.deeds(id, didOn)), l.record(id).Attempts; n != attempts {
 				t.Errorf("%s was powered on %d times, and %d attempts are counted", id, n, attempts)
 			}
-			if state := State(l.record(id).State); state != Maintenance {
+			if state := lifecycle.State(l.record(id).State); state != lifecycle.Maintenance {
 				t.Errorf("%s is %s", id, state)
 			}
 		}
@@ -316,7 +318,7 @@ func TestI8AResumedNodeIsLookedForWhereDHCPPutIt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := atWork(t, PowerCycled, stepNone)
+			c := atWork(t, lifecycle.PowerCycled, stepNone)
 			c.env.opts.Leases = func() map[string][]netip.Addr {
 				return map[string][]netip.Addr{board1.MACs[0]: {netip.MustParseAddr(leased)}}
 			}

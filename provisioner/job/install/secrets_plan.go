@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	health "github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -27,13 +28,13 @@ func (p PlanNode) withSecrets(running runningSecrets) PlanNode {
 	case !p.getsConfig(), slices.ContainsFunc(running.configs, admits):
 		return p
 	case len(running.configs) > 0:
-		f := held(CauseMachineConfig, "it must not join, because its machine config has a different %s than the control planes run", p.config.JoinObstacle(running.configs[0]))
+		f := held(api.CauseMachineConfig, "it must not join, because its machine config has a different %s than the control planes run", p.config.JoinObstacle(running.configs[0]))
 		if running.configs[0].RotatedSince(p.config) {
 			return p.refuseConfig(f, health.RotatedSecretsHint.For(subject))
 		}
 		return p.refuseConfig(f, advice.Format("pull if this checkout is outdated; if a rotation is unfinished, %s continues it, and --revert takes it back; otherwise fix its secretsBundle or its patches", advice.Rotate.OnCluster()).For(subject))
 	case running.rejected:
-		return p.refuseConfig(held(CauseMachineConfig, "it could not join, because all control planes that stay reject the inventory's credentials"), health.RotatedTalosCAHint.For(subject))
+		return p.refuseConfig(held(api.CauseMachineConfig, "it could not join, because all control planes that stay reject the inventory's credentials"), health.RotatedTalosCAHint.For(subject))
 	}
 	return p
 }
@@ -58,7 +59,7 @@ func adviseOnOutdatedSecrets(plan *Plan, observed map[string]*observation.Machin
 	}
 	for i, p := range plan.Nodes {
 		m := observed[p.node.ID()]
-		if p.Cause == CauseConfigured && !p.Reinstall && m != nil && m.Running.WrongPKI && !m.InOtherCluster() {
+		if p.Cause == api.CauseConfigured && !p.Reinstall && m != nil && m.Running.WrongPKI && !m.InOtherCluster() {
 			f := held(p.Cause, "it rejects the inventory's credentials, as all nodes do")
 			f.Hint = health.RotatedTalosCAHint.For(advice.Subject{Cluster: p.Cluster})
 			plan.Nodes[i] = p.refuse(f)
@@ -118,9 +119,9 @@ func (pl *planner) judgeSharedSecrets(plan *Plan, known *machines.Known, answers
 			switch {
 			case !p.getsConfig():
 			case !runs:
-				plan.Nodes[i] = p.refuseConfig(held(CauseMachineConfig, "%s", text), rotation.SharedHint)
+				plan.Nodes[i] = p.refuseConfig(held(api.CauseMachineConfig, "%s", text), rotation.SharedHint)
 			case merges && p.config.ControlPlane():
-				plan.Nodes[i] = p.refuseConfig(held(CauseMachineConfig, "%s", text), "first turn the discovery service off in one of them, and apply that change")
+				plan.Nodes[i] = p.refuseConfig(held(api.CauseMachineConfig, "%s", text), "first turn the discovery service off in one of them, and apply that change")
 			default:
 				plan.Nodes[i].Warnings = append(plan.Nodes[i].Warnings, text)
 			}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/pxe/httpboot"
@@ -83,6 +84,6 @@ func stageOf(r httpboot.Request) bootStage {
 
 // signedStuck has the causes for nodes with Secure Boot that got no further, if they differ from
 // those in stages.
-var signedStuck = map[bootStage]Cause{
-	stageDHCP: CauseSignedUnasked, stageBinary: CauseSignedUnasked, stageImage: CauseSignedNeverCameUp,
+var signedStuck = map[bootStage]api.Cause{
+	stageDHCP: api.CauseSignedUnasked, stageBinary: api.CauseSignedUnasked, stageImage: api.CauseSignedNeverCameUp,
 }

@@ -14,14 +14,16 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/schematic"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/pxe/assets"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )
 
 // signedAtWork is like atWork, with Secure Boot on node-1.
-func signedAtWork(t *testing.T, state State, at step) (*Controller, *pipeline) {
+func signedAtWork(t *testing.T, state lifecycle.State, at step) (*Controller, *pipeline) {
 	t.Helper()
 	c := atWork(t, state, at)
 	n := pipelineOf(c, "a/node-1")
@@ -34,13 +36,13 @@ func TestI3OnlyAnArmedSecureBootNodeIsToldItsSignedImage(t *testing.T) {
 	t.Parallel()
 	own, neighbour, stranger := board1.MACs[0], board2.MACs[0], "02:00:00:00:00:09"
 	for _, state := range []struct {
-		State
+		lifecycle.State
 		step
 		armed bool
 	}{
-		{Pending, stepNone, false}, {Identified, stepNone, false}, {Armed, stepNone, false}, {Armed, stepPoweringOff, false}, {Armed, stepOff, false},
-		{Armed, stepPoweringOn, true}, {PowerCycled, stepNone, true}, {Booting, step(stageDHCP), true}, {Booting, step(stageUKI), true},
-		{Maintenance, stepNone, false}, {Failed, stepNone, false}, {Held, stepNone, false}, {State("?"), stepNone, false},
+		{lifecycle.Pending, stepNone, false}, {lifecycle.Identified, stepNone, false}, {lifecycle.Armed, stepNone, false}, {lifecycle.Armed, stepPoweringOff, false}, {lifecycle.Armed, stepOff, false},
+		{lifecycle.Armed, stepPoweringOn, true}, {lifecycle.PowerCycled, stepNone, true}, {lifecycle.Booting, step(stageDHCP), true}, {lifecycle.Booting, step(stageUKI), true},
+		{lifecycle.Maintenance, stepNone, false}, {lifecycle.Failed, stepNone, false}, {lifecycle.Held, stepNone, false}, {lifecycle.State("?"), stepNone, false},
 	} {
 		c, n := signedAtWork(t, state.State, state.step)
 		want := ""
@@ -60,7 +62,7 @@ func TestI3OnlyAnArmedSecureBootNodeIsToldItsSignedImage(t *testing.T) {
 			t.Errorf("%s %s: told %q without secureBoot", state.State, state.step, got)
 		}
 	}
-	c, _ := signedAtWork(t, PowerCycled, stepNone)
+	c, _ := signedAtWork(t, lifecycle.PowerCycled, stepNone)
 	if got := c.HTTPPath(own, "riscv64"); got != "" {
 		t.Errorf("an architecture without an image is told %q", got)
 	}
@@ -70,7 +72,7 @@ func TestI3OnlyAnArmedSecureBootNodeIsToldItsSignedImage(t *testing.T) {
 // image.
 func TestTheFirmwareOfASecureBootNodeIsGivenTheSignedImage(t *testing.T) {
 	t.Parallel()
-	c, n := signedAtWork(t, PowerCycled, stepNone)
+	c, n := signedAtWork(t, lifecycle.PowerCycled, stepNone)
 	source := netip.MustParseAddr("10.0.0.77")
 	byMAC := httpboot.Request{Facts: identity.Facts{MACs: board1.MACs}, Arch: "amd64", Platform: "efi", Firmware: true, Head: true, Source: source}
 	if a := c.Direct(t.Context(), byMAC); a.Kind != httpboot.Install || !a.SecureBoot || n.trace.observed().stage != stageNone {
@@ -88,12 +90,12 @@ func TestTheFirmwareOfASecureBootNodeIsGivenTheSignedImage(t *testing.T) {
 	if stage := n.trace.observed().stage; stage != stageImage {
 		t.Errorf("stage %q after the whole image", stage)
 	}
-	if cause, reason := n.networkBoot.stuck(); cause != CauseSignedNeverCameUp || !strings.Contains(hints[cause], "keys") {
+	if cause, reason := n.networkBoot.stuck(); cause != api.CauseSignedNeverCameUp || !strings.Contains(api.CauseHints[cause], "keys") {
 		t.Errorf("stuck after it: %s, %s", cause, reason)
 	}
 	n.trace.forgetRequests()
 	n.trace.noteStage(stageDHCP, source)
-	if cause, reason := n.networkBoot.stuck(); cause != CauseSignedUnasked || !strings.Contains(hints[cause], "HTTP boot") {
+	if cause, reason := n.networkBoot.stuck(); cause != api.CauseSignedUnasked || !strings.Contains(api.CauseHints[cause], "HTTP boot") {
 		t.Errorf("stuck after DHCP: %s, %s", cause, reason)
 	}
 	// A node without Secure Boot does not get the image of a node that has it.
@@ -167,7 +169,7 @@ func TestHowABMCIsAskedToBootASignedImage(t *testing.T) {
 		"refused, but it was said": {func(n *node) { n.BMC.Boot = "uefi-http" }, noHTTP, []bmc.BootRequest{byUUID}, bmc.ErrOverrideRefused},
 		"without Secure Boot":      {func(n *node) { n.SecureBoot = false; n.BMC.Boot = "uefi-http" }, noHTTP, []bmc.BootRequest{{Kind: bmc.BootHTTP, DHCPKnowsURI: true, HTTPBootURI: "http://10.0.0.1:8080/ipxe/snponly.efi"}}, bmc.ErrOverrideRefused},
 	} {
-		c, n := signedAtWork(t, Identified, stepNone)
+		c, n := signedAtWork(t, lifecycle.Identified, stepNone)
 		c.env.opts.BootURL, n.BMC.Address = "http://10.0.0.1:8080", "10.9.0.1"
 		if tc.change != nil {
 			tc.change(n.node)

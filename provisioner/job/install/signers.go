@@ -1,6 +1,10 @@
 package install
 
-import "time"
+import (
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+)
 
 // signers is the state of the control planes of a run, without which a new worker does not open its Talos API.
 type signers int
@@ -20,13 +24,13 @@ func findSigners(worker *node, timeout time.Duration) signers {
 	found := signersAbsent
 	for _, n := range worker.env.active.list() {
 		r := n.snapshot()
-		switch state := State(r.State); {
+		switch state := lifecycle.State(r.State); {
 		case n.run != worker.run, !n.config.ControlPlane():
 		case n.done() && time.Since(r.Since) >= timeout:
 			return signersUp
-		case state == Failed && found == signersAbsent:
+		case state == lifecycle.Failed && found == signersAbsent:
 			found = signersFailed
-		case !state.GivenUp() && state.Rank() >= Configured.Rank(): // an earlier one may be waiting for this worker's turn to end
+		case !state.GivenUp() && state.Rank() >= lifecycle.Configured.Rank(): // an earlier one may be waiting for this worker's turn to end
 			found = signersComing
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -51,7 +52,7 @@ func newSim(t *testing.T, size int, profile redfishtest.Profile) *sim {
 	s := &sim{site: &site{}, t: t, byHost: map[string]*simServer{}}
 	pool := &bmc.Pool{DialContext: s.serveBMCs()}
 	s.options = Options{
-		Store: state, Prober: s, Power: Power{Parallel: 8, Window: 10 * time.Second, Jitter: 2 * time.Second}, OnEvent: s.note,
+		Store: state, Prober: s, Power: power.Limits{Parallel: 8, Window: 10 * time.Second, Jitter: 2 * time.Second}, OnEvent: s.note,
 		Inventory: Inventory{Configs: s, Access: func(inventory.Node, func(identity.Facts) error) (Admin, error) { return s, nil }},
 		Dial: func(ctx context.Context, n inventory.Node) (BMC, error) {
 			return pool.Dial(ctx, bmc.Config{Address: "http://" + n.BMC.Address, Username: redfishtest.DefaultUsername, Password: redfishtest.DefaultPassword})

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -25,7 +27,7 @@ func TestI13AFurtherBootOverAnInstallationAsksEtcd(t *testing.T) {
 				}
 				l.nodes[0].IP = "10.0.2.1"
 				l.onEvent = func(e store.Event) {
-					if peerDies && State(e.State) == Booting {
+					if peerDies && lifecycle.State(e.State) == lifecycle.Booting {
 						l.w.mu.Lock()
 						defer l.w.mu.Unlock()
 						l.w.powerDown(l.w.machines[1])
@@ -35,7 +37,7 @@ func TestI13AFurtherBootOverAnInstallationAsksEtcd(t *testing.T) {
 				defer l.close()
 				err := c.BootOver(t.Context(), l.nodes[0])
 				want := map[bool]int{false: l.budgets.Attempts, true: 1}[peerDies]
-				if offs := len(l.deeds("a/node-1", didOff)); offs != want || (Cause(l.record("a/node-1").Cause) == CauseEtcd) != peerDies {
+				if offs := len(l.deeds("a/node-1", didOff)); offs != want || (api.Cause(l.record("a/node-1").Cause) == api.CauseEtcd) != peerDies {
 					t.Errorf("it was switched off %d times, want %d: %v", offs, want, err)
 				}
 			})
@@ -49,7 +51,7 @@ func TestI2AnInterruptedRunLeavesAMachineThatWasFoundInstalledSince(t *testing.T
 		l := newLab(t, 1, nodeOf("a", 1))
 		l.w.machines[0].on, l.w.machines[0].dead = false, true
 		l.onEvent = func(e store.Event) {
-			if State(e.State) == PowerCycled {
+			if lifecycle.State(e.State) == lifecycle.PowerCycled {
 				l.kill()
 			}
 		}
@@ -67,7 +69,7 @@ func TestI2AnInterruptedRunLeavesAMachineThatWasFoundInstalledSince(t *testing.T
 			t.Fatal(err)
 		}
 		l.close()
-		if p := l.planned(t); p.Action != ActionHold || p.Cause != CauseConfigured || len(l.deeds("", didOn)) != 1 {
+		if p := l.planned(t); p.Action != api.ActionHold || p.Cause != api.CauseConfigured || len(l.deeds("", didOn)) != 1 {
 			t.Errorf("it is planned %s, and was switched on %d times: %s", p.Action, len(l.deeds("", didOn)), p.Reason)
 		}
 	})
@@ -84,7 +86,7 @@ func TestI18DataThatOutlivedAWipeStaysWhenTheNodeIsNoLongerNamed(t *testing.T) {
 		m.addVolume(secondDisk, "ceph", talos.ForeignVolume)
 		m.on, m.installDisk = false, secondDisk
 		l.onEvent = func(e store.Event) {
-			if State(e.State) == Held {
+			if lifecycle.State(e.State) == lifecycle.Held {
 				l.kill()
 			}
 		}
@@ -94,13 +96,13 @@ func TestI18DataThatOutlivedAWipeStaysWhenTheNodeIsNoLongerNamed(t *testing.T) {
 			func(*Request) {},
 		} {
 			r := l.request("a")
-			r.Until = UntilConfigured
+			r.Until = api.UntilConfigured
 			ask(&r)
 			if _, err := l.run(l.open(), r); err == nil {
 				t.Fatal("the node was not held")
 			}
 		}
-		if last := l.events[len(l.events)-1]; m.volume("ceph") == nil || Cause(last.Cause) != CauseVolumes {
+		if last := l.events[len(l.events)-1]; m.volume("ceph") == nil || api.Cause(last.Cause) != api.CauseVolumes {
 			t.Errorf("it has the volumes %v after %+v", m.volumes, last)
 		}
 	})

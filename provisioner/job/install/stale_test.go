@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -37,7 +38,7 @@ func isStale(t *testing.T, s *store.Store, n inventory.Node) bool {
 
 func TestAStaleMachineOnlyBootsToBeWiped(t *testing.T) {
 	t.Parallel()
-	reinstall := Request{Until: UntilMaintenance, Reinstall: map[string]bool{"a/node-1": true}, AcceptDataLoss: true}
+	reinstall := Request{Until: api.UntilMaintenance, Reinstall: map[string]bool{"a/node-1": true}, AcceptDataLoss: true}
 	withStale := func(name string, test func(*testing.T, *sim, *simServer) (stays bool)) {
 		withServer(t, name, redfishtest.HPE(), func(t *testing.T, s *sim, m *simServer) {
 			m.configured = true
@@ -48,7 +49,7 @@ func TestAStaleMachineOnlyBootsToBeWiped(t *testing.T) {
 		})
 	}
 	withStale("an installation", func(t *testing.T, s *sim, m *simServer) bool {
-		if e := s.toMaintenance(); Cause(e.Cause) != CauseStaleEtcd {
+		if e := s.toMaintenance(); api.Cause(e.Cause) != api.CauseStaleEtcd {
 			t.Errorf("%+v", e)
 		}
 		wantResets(t, m)

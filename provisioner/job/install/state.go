@@ -2,24 +2,6 @@ package install
 
 import "github.com/talos-provision/provision/provisioner/state/lifecycle"
 
-// State is where a node is on its way through an installation.
-type State = lifecycle.State
-
-// The states of a run.
-const (
-	Pending     = lifecycle.Pending
-	Identified  = lifecycle.Identified
-	Armed       = lifecycle.Armed
-	PowerCycled = lifecycle.PowerCycled
-	Booting     = lifecycle.Booting
-	Maintenance = lifecycle.Maintenance
-	Configured  = lifecycle.Configured
-	Installed   = lifecycle.Installed
-	Ready       = lifecycle.Ready
-	Failed      = lifecycle.Failed
-	Held        = lifecycle.Held
-)
-
 // step is how far a node is inside a state.
 type step = lifecycle.Step
 
@@ -45,7 +27,9 @@ const (
 )
 
 // settled reports whether the run no longer boots the node from the network.
-func settled(s State) bool { return s.GivenUp() || s.Rank() >= Maintenance.Rank() }
+func settled(s lifecycle.State) bool { return s.GivenUp() || s.Rank() >= lifecycle.Maintenance.Rank() }
 
 // waitsForPower reports whether the run has not powered the node on yet.
-func waitsForPower(s State) bool { return s.Between(Pending, PowerCycled) }
+func waitsForPower(s lifecycle.State) bool {
+	return s.Between(lifecycle.Pending, lifecycle.PowerCycled)
+}

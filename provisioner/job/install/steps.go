@@ -14,9 +14,11 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/install/bootstrap"
 	"github.com/talos-provision/provision/provisioner/state/approval"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -103,7 +105,7 @@ func (sr *stepRunner) carryOutSteps(ctx context.Context, r *run, nodesEnded <-ch
 	if r.Automatic {
 		hint = "fix it, and resume with " + advice.Install.Of(r.Cluster).Inline()
 	}
-	event := store.Event{State: string(Failed), Message: "the bootstrap steps have stopped", Cause: string(CauseBootstrap), Error: err.Error(), Hint: hint}
+	event := store.Event{State: string(lifecycle.Failed), Message: "the bootstrap steps have stopped", Cause: string(api.CauseBootstrap), Error: err.Error(), Hint: hint}
 	r.steps.stopped.Store(new(fmt.Errorf("%w; %s", err, hint)))
 	return sr.env.announce(r, event)
 }
@@ -166,14 +168,14 @@ func (sr *stepRunner) runStep(ctx context.Context, r *run, s *bootstrap.Step, ta
 	if err := sr.authorizeStep(r, s); err != nil {
 		return stepsError{fmt.Errorf("the bootstrap step %s was not run: %w", s.Name, err)}
 	}
-	if err := sr.tellSteps(r, Pending, "bootstrap step "+s.Name+" "+s.String()); err != nil {
+	if err := sr.tellSteps(r, lifecycle.Pending, "bootstrap step "+s.Name+" "+s.String()); err != nil {
 		return err
 	}
 	var untold error
 	failure := s.Run(ctx, target, func(obstacle string) {
-		untold = errors.Join(untold, sr.tellSteps(r, Pending, "bootstrap step "+s.Name+" is waiting: "+obstacle))
+		untold = errors.Join(untold, sr.tellSteps(r, lifecycle.Pending, "bootstrap step "+s.Name+" is waiting: "+obstacle))
 	}, func(warning string) {
-		untold = errors.Join(untold, sr.tellSteps(r, Pending, "bootstrap step "+s.Name+": warning: "+warning))
+		untold = errors.Join(untold, sr.tellSteps(r, lifecycle.Pending, "bootstrap step "+s.Name+": warning: "+warning))
 	})
 	if failure != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -191,7 +193,7 @@ func (sr *stepRunner) runStep(ctx context.Context, r *run, s *bootstrap.Step, ta
 	if failure != nil {
 		return stepsError{fmt.Errorf("the bootstrap step %s failed: %w", s.Name, failure)}
 	}
-	return sr.tellSteps(r, Installed, "bootstrap step "+s.Name+" is done")
+	return sr.tellSteps(r, lifecycle.Installed, "bootstrap step "+s.Name+" is done")
 }
 
 // authorizeStep returns an error unless the approved plan names a step, and the newest inventory still has it (I18).
@@ -206,7 +208,7 @@ func (sr *stepRunner) authorizeStep(r *run, s *bootstrap.Step) error {
 }
 
 // tellSteps reports progress. It is no change of a state, which webhooks and metrics would take for that of a node.
-func (sr *stepRunner) tellSteps(r *run, state State, message string) error {
+func (sr *stepRunner) tellSteps(r *run, state lifecycle.State, message string) error {
 	return sr.env.announce(r, store.Event{State: string(state), Previous: string(state), Message: message})
 }
 
@@ -228,7 +230,7 @@ func (sr *stepRunner) awaitAPI(ctx context.Context, r *run) (bootstrap.Target, e
 			reason = err
 		}
 		if time.Since(told) >= repeatInterval && timed.Err() == nil {
-			if err := sr.tellSteps(r, Pending, "the bootstrap steps are waiting for the Kubernetes API: "+reason.Error()); err != nil {
+			if err := sr.tellSteps(r, lifecycle.Pending, "the bootstrap steps are waiting for the Kubernetes API: "+reason.Error()); err != nil {
 				return target, err
 			}
 			told = time.Now()

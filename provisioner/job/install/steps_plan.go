@@ -9,38 +9,12 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/install/bootstrap"
 	kube "github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 )
-
-// StepAction is what a run would do with a bootstrap step.
-type StepAction string
-
-// The actions for a step.
-const (
-	StepRun  StepAction = "run"  // the run carries it out
-	StepDone StepAction = "done" // it has run
-	StepSkip StepAction = "skip" // it is not done, and not part of the run
-	StepFail StepAction = "fail" // it is part of the run, and a person must correct something first
-)
-
-// PlanStep is what a run would do with one bootstrap step, and why.
-type PlanStep struct {
-	Name   string     `json:"name"`
-	Action StepAction `json:"action"`
-	Does   string     `json:"does"`
-	Reason string     `json:"reason"`
-}
-
-// StepConflict is a set of fields that another field manager owns, and that a bootstrap step would change or remove.
-type StepConflict struct {
-	Step    string   `json:"step"`
-	Object  string   `json:"object"`
-	Manager string   `json:"manager"`
-	Fields  []string `json:"fields"`
-}
 
 // CheckBootstrap returns what is wrong with the bootstrap steps of an inventory in a folder, as far as that needs no cluster.
 // With noExec, it runs no program, and warns of what it leaves out.
@@ -88,19 +62,19 @@ func (pl *planner) judgeSteps(ctx context.Context, plan *Plan) error {
 		return err
 	}
 	p.closes = record.Open && record.Finished(p.all)
-	listed := make([]PlanStep, 0, len(p.all))
+	listed := make([]api.PlanStep, 0, len(p.all))
 	for _, s := range p.all {
-		entry := PlanStep{Name: s.Name, Action: StepSkip, Does: s.String(), Reason: record.Status(s.Name)}
+		entry := api.PlanStep{Name: s.Name, Action: api.StepSkip, Does: s.String(), Reason: record.Status(s.Name)}
 		switch {
 		case isDue(s.Name):
 			entry = p.add(ctx, s, entry, plan.request)
 		case record.Steps[s.Name].Done:
-			entry.Action = StepDone
+			entry.Action = api.StepDone
 			if ran := record.Steps[s.Name].Digest; plan.request.Bootstrap && ran != "" && s.DiffersFrom(ctx, ran) {
 				entry.Reason += "; the step or its files differ from what was applied: to apply it again, run " + advice.Bootstrap.Of(plan.Cluster).With("--step", s.Name).Inline()
 			}
 		}
-		p.mayBringCNI = p.mayBringCNI || entry.Action != StepSkip || !record.Known()
+		p.mayBringCNI = p.mayBringCNI || entry.Action != api.StepSkip || !record.Known()
 		listed = append(listed, entry)
 	}
 	if len(listed) > 0 && (len(p.due) > 0 || record.Known() || p.requested) {
@@ -122,7 +96,7 @@ func (pl *planner) judgeConflicts(ctx context.Context, plan *Plan, observer *obs
 	reach := sync.OnceValue(func() error { return pl.env.reachAPI(ctx, observer, &target) })
 	for i, entry := range plan.Bootstrap {
 		s := plan.steps.all[i]
-		if !plan.request.Bootstrap || entry.Action != StepRun || s.Manifests == "" {
+		if !plan.request.Bootstrap || entry.Action != api.StepRun || s.Manifests == "" {
 			continue
 		}
 		var conflicts []kube.Conflict
@@ -134,25 +108,25 @@ func (pl *planner) judgeConflicts(ctx context.Context, plan *Plan, observer *obs
 			plan.Bootstrap[i].Reason += "; it may overwrite fields of other managers, which could not be checked: " + err.Error()
 		}
 		for _, conflict := range conflicts {
-			plan.BootstrapConflicts = append(plan.BootstrapConflicts, StepConflict{Step: s.Name, Object: conflict.Object, Manager: conflict.Manager, Fields: conflict.Fields})
+			plan.BootstrapConflicts = append(plan.BootstrapConflicts, api.StepConflict{Step: s.Name, Object: conflict.Object, Manager: conflict.Manager, Fields: conflict.Fields})
 		}
 	}
 }
 
 // add makes a step a part of the run.
-func (p *plannedSteps) add(ctx context.Context, s *bootstrap.Step, entry PlanStep, request Request) PlanStep {
+func (p *plannedSteps) add(ctx context.Context, s *bootstrap.Step, entry api.PlanStep, request Request) api.PlanStep {
 	p.due = append(p.due, s)
 	if err := s.Load(ctx); request.doesWithout(err) {
-		entry.Action, entry.Reason = StepRun, fmt.Sprintf("it was not read: %v", err)
+		entry.Action, entry.Reason = api.StepRun, fmt.Sprintf("it was not read: %v", err)
 		return entry
 	} else if err != nil {
-		entry.Action, entry.Reason = StepFail, fmt.Sprintf("%s: %v", s.Origin, err)
+		entry.Action, entry.Reason = api.StepFail, fmt.Sprintf("%s: %v", s.Origin, err)
 		if p.problem == nil {
 			p.problem = fmt.Errorf("the bootstrap step %s cannot run: %s", s.Name, entry.Reason)
 		}
 		return entry
 	}
-	if entry.Action, entry.Does = StepRun, s.String(); p.afterEtcd {
+	if entry.Action, entry.Does = api.StepRun, s.String(); p.afterEtcd {
 		entry.Reason = "follows the bootstrap of etcd"
 	}
 	return entry
@@ -194,7 +168,7 @@ func (pl *planner) dueSteps(plan *Plan, record bootstrap.Record) (func(name stri
 
 // seeksReady reports whether the run takes the node to Ready, or finds it there.
 func (p PlanNode) seeksReady() bool {
-	return p.Until == UntilReady && p.Action != ActionSkip && p.failure == nil
+	return p.Until == api.UntilReady && p.Action != api.ActionSkip && p.failure == nil
 }
 
 // refuseForSteps keeps the run from touching any machine while one of its steps cannot run (I12).
@@ -204,14 +178,14 @@ func (p *Plan) refuseForSteps() {
 		return
 	}
 	for i, s := range p.Bootstrap {
-		if p.steps.requested && s.Action == StepRun {
-			p.Bootstrap[i].Action, p.Bootstrap[i].Reason = StepFail, problem.Error()
+		if p.steps.requested && s.Action == api.StepRun {
+			p.Bootstrap[i].Action, p.Bootstrap[i].Reason = api.StepFail, problem.Error()
 		}
 	}
 	for i, n := range p.Nodes {
-		if n.Action == ActionInstall || n.Action == ActionConfigure {
+		if n.Action == api.ActionInstall || n.Action == api.ActionConfigure {
 			n.Destroys, n.Warnings, n.MayBeInUse = nil, nil, false
-			p.Nodes[i] = n.refuse(&Failure{Cause: CauseBootstrap, Err: problem, Hint: "fix the step and retry; the machine was not touched"})
+			p.Nodes[i] = n.refuse(&Failure{Cause: api.CauseBootstrap, Err: problem, Hint: "fix the step and retry; the machine was not touched"})
 		}
 	}
 }

@@ -19,9 +19,11 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/maintenance"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install/bootstrap"
 	kube "github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -191,7 +193,7 @@ func (s *stepsSim) killAt(r Request, last string) {
 	s.installing = nil
 }
 
-func wantDone(t *testing.T, summary Summary, state State) {
+func wantDone(t *testing.T, summary Summary, state lifecycle.State) {
 	t.Helper()
 	for _, n := range summary.Done {
 		if n.State != string(state) {
@@ -207,7 +209,7 @@ func TestBootstrapStepsRunOnceInOrderAndTheRunGoesOnToReady(t *testing.T) {
 	withSteps(t, func(t *testing.T, s *stepsSim) {
 		s.installing = func(ctx context.Context, _ string) error { return clock.Sleep(ctx, 9*time.Minute) }
 		s.options.Budgets.ReadyTimeout = 5 * time.Minute // the time of the steps does not count
-		wantDone(t, s.expect(Request{}, "run run run", false, "crds", "cni", "flux"), Ready)
+		wantDone(t, s.expect(Request{}, "run run run", false, "crds", "cni", "flux"), lifecycle.Ready)
 		s.expect(Request{}, "done done done", false, "crds", "cni", "flux")
 		s.setSteps("crds", "cni", "flux", "later")
 		s.expect(Request{}, "done done done skip", false, "crds", "cni", "flux")
@@ -216,15 +218,15 @@ func TestBootstrapStepsRunOnceInOrderAndTheRunGoesOnToReady(t *testing.T) {
 
 func TestBootstrapStepsWaitForARunThatGoesToReady(t *testing.T) {
 	withSteps(t, func(t *testing.T, s *stepsSim) {
-		s.expect(Request{Until: UntilInstalled}, "", false)
-		wantDone(t, s.expect(Request{}, "run", false, "cni"), Ready)
+		s.expect(Request{Until: api.UntilInstalled}, "", false)
+		wantDone(t, s.expect(Request{}, "run", false, "cni"), lifecycle.Ready)
 	}, "cni")
 }
 
 func TestAFailedBootstrapStepFailsTheRunAndIsResumed(t *testing.T) {
 	withSteps(t, func(t *testing.T, s *stepsSim) {
 		s.failAt("cni")
-		wantDone(t, s.expect(Request{}, "run run run", true, "crds"), Installed)
+		wantDone(t, s.expect(Request{}, "run run run", true, "crds"), lifecycle.Installed)
 		s.failAt("flux")
 		s.expect(Request{}, "done run run", true, "crds", "cni")
 		s.expect(Request{Automatic: true}, "done done skip", false, "crds", "cni")
@@ -247,7 +249,7 @@ func TestAStepThatFollowsARemovedOneDoesNotRunByItself(t *testing.T) {
 func TestI8ADaemonResumesAtTheInterruptedBootstrapStep(t *testing.T) {
 	withSteps(t, func(t *testing.T, s *stepsSim) {
 		s.killAt(Request{Automatic: true, InstallPoweredOn: true}, "cni")
-		wantDone(t, s.expect(Request{Automatic: true, Continued: true}, "done run run", false, "crds", "cni", "flux"), Ready)
+		wantDone(t, s.expect(Request{Automatic: true, Continued: true}, "done run run", false, "crds", "cni", "flux"), lifecycle.Ready)
 
 		s.killAt(Request{Bootstrap: true, Steps: []string{"crds", "flux"}}, "flux")
 		s.expect(Request{Continued: true, Selected: []inventory.Node{}}, "done done run", false, "crds", "cni", "flux", "crds", "flux")
@@ -309,10 +311,10 @@ func TestStepsOfAClusterThatWasBootstrappedWithoutThemOnlyRunOnRequest(t *testin
 	withSteps(t, func(t *testing.T, s *stepsSim) {
 		s.expect(Request{}, "", false)
 		s.setSteps("cni", "flux")
-		wantDone(t, s.expect(Request{}, "skip skip", false), Installed)
+		wantDone(t, s.expect(Request{}, "skip skip", false), lifecycle.Installed)
 		s.failAt("flux")
 		s.expect(Request{Bootstrap: true}, "run run", true, "cni")
-		wantDone(t, s.expect(Request{}, "done skip", false, "cni"), Ready)
+		wantDone(t, s.expect(Request{}, "done skip", false, "cni"), lifecycle.Ready)
 		s.failAt("")
 		s.expect(Request{Bootstrap: true}, "done run", false, "cni", "flux")
 		s.expect(Request{Bootstrap: true, Steps: []string{"cni"}}, "run done", false, "cni", "flux", "cni")
@@ -323,8 +325,8 @@ func TestANodeThatJoinsAnAdoptedClusterRunsNoBootstrapStep(t *testing.T) {
 	withSteps(t, func(t *testing.T, s *stepsSim) {
 		s.bootstrapped, s.applied = time.Now(), []string{"cni"}
 		nodes := s.options.Inventory.Nodes
-		s.expect(Request{Selected: nodes[:2], Until: UntilInstalled}, "", false, "cni")
-		wantDone(t, s.expect(Request{}, "", false, "cni"), Ready)
+		s.expect(Request{Selected: nodes[:2], Until: api.UntilInstalled}, "", false, "cni")
+		wantDone(t, s.expect(Request{}, "", false, "cni"), lifecycle.Ready)
 	}, "cni", "flux")
 }
 
@@ -364,7 +366,7 @@ func TestI16APlanNamesTheFieldsThatARerunTakesFromOtherManagers(t *testing.T) {
 		s.expect(Request{}, "run run", false, "cni", "flux")
 		s.conflicts = []kube.Conflict{{Object: "ConfigMap cni", Manager: "helm", Fields: []string{".data.mode"}}}
 		plan, _, _ := s.command(t.Context(), Request{Bootstrap: true, Steps: []string{"cni"}})
-		want := []StepConflict{{Step: "cni", Object: "ConfigMap cni", Manager: "helm", Fields: []string{".data.mode"}}}
+		want := []api.StepConflict{{Step: "cni", Object: "ConfigMap cni", Manager: "helm", Fields: []string{".data.mode"}}}
 		if diff := cmp.Diff(want, plan.BootstrapConflicts); diff != "" {
 			t.Errorf("conflicts (-want +got):\n%s", diff)
 		}

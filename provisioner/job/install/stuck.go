@@ -12,11 +12,12 @@ import (
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory/commandline"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/pxe/dhcp"
 )
 
 // stuck says what was and was not heard of the node, and which cause this points to.
-func (nb *networkBoot) stuck() (Cause, string) {
+func (nb *networkBoot) stuck() (api.Cause, string) {
 	cause, reason := nb.lastSeen()
 	switch r := nb.silence.reading; {
 	case r.IsBeforeBoot():
@@ -30,32 +31,32 @@ func (nb *networkBoot) stuck() (Cause, string) {
 }
 
 // lastSeen says how far the node came by its own requests.
-func (nb *networkBoot) lastSeen() (Cause, string) {
+func (nb *networkBoot) lastSeen() (api.Cause, string) {
 	n := nb.node
 
 	seen := n.trace.observed()
 	stage := seen.stage
 	gotNoAddress := stage == stageNone && seen.noAddress != ""
 	if nb.obstacle != "" && !gotNoAddress { // without an address, the firmware goes on to the old installation
-		return CauseWrongMachine, fmt.Sprintf("at %s %s", n.host(), nb.obstacle)
+		return api.CauseWrongMachine, fmt.Sprintf("at %s %s", n.host(), nb.obstacle)
 	}
 	last, heard := nb.findLastPacket()
 	switch {
 	case seen.refused != "" && stages[stage].rank < stages[stageScript].rank:
-		return CauseIdentity, "a machine that requested its install script was sent to its own disk: " + seen.refused
+		return api.CauseIdentity, "a machine that requested its install script was sent to its own disk: " + seen.refused
 	case bootKind(n.Node) == bmc.BootMedia:
-		return CauseMedium, "its Talos API never responded after it was started from virtual media"
+		return api.CauseMedium, "its Talos API never responded after it was started from virtual media"
 	case n.SecureBoot && signedStuck[stage] != "":
 		return signedStuck[stage], "last progress: " + stages[stage].message
 	case gotNoAddress:
-		return CauseNoAddress, seen.noAddress
+		return api.CauseNoAddress, seen.noAddress
 	case stage == stageNone && heard:
-		return CauseNoScript, last.String()
+		return api.CauseNoScript, last.String()
 	case stage == stageNone:
 		return stages[stage].stuck, nb.notHeard()
-	case stages[stage].stuck == CauseImageNotFinished && seen.told.Bytes < seen.told.Total:
-		return CauseImageNotFinished, fmt.Sprintf("last progress: %s, and at least %d%% of %s was sent", stages[stage].message, 100*seen.told.Bytes/seen.told.Total, seen.told.File)
-	case heard && (stages[stage].stuck == CauseNoScript || last.Class == dhcp.ClassPlain):
+	case stages[stage].stuck == api.CauseImageNotFinished && seen.told.Bytes < seen.told.Total:
+		return api.CauseImageNotFinished, fmt.Sprintf("last progress: %s, and at least %d%% of %s was sent", stages[stage].message, 100*seen.told.Bytes/seen.told.Total, seen.told.File)
+	case heard && (stages[stage].stuck == api.CauseNoScript || last.Class == dhcp.ClassPlain):
 		return stages[stage].stuck, "last progress: " + stages[stage].message + "; " + last.String()
 	}
 	return stages[stage].stuck, "last progress: " + stages[stage].message
@@ -106,24 +107,24 @@ const (
 )
 
 // bootHint says what to check for a node that is stuck.
-func (nb *networkBoot) bootHint(cause Cause) string {
+func (nb *networkBoot) bootHint(cause api.Cause) string {
 	n := nb.node
 
-	hint := hints[cause]
+	hint := api.CauseHints[cause]
 	_, othersHeard := n.env.dhcp.findLatest(n.snapshot().LastPowerOn)
 	last, heard := nb.findLastPacket()
 	switch {
-	case cause == CauseNoDHCP && n.env.dhcp.listensOn() == "":
+	case cause == api.CauseNoDHCP && n.env.dhcp.listensOn() == "":
 		hint = otherServerHint
-	case cause == CauseNoDHCP && othersHeard:
-		hint = bootPortHint
-	case cause == CauseNoScript && n.trace.observed().stage == stageBinary && last.Class != dhcp.ClassIPXE:
+	case cause == api.CauseNoDHCP && othersHeard:
+		hint = api.BootPortHint
+	case cause == api.CauseNoScript && n.trace.observed().stage == stageBinary && last.Class != dhcp.ClassIPXE:
 		hint = ipxeHint
-	case cause == CauseNoScript && heard && n.trace.observed().tftp == "":
+	case cause == api.CauseNoScript && heard && n.trace.observed().tftp == "":
 		hint = cmp.Or(last.advise(n.trace.observed().stage), hint)
 	case nb.isExplainedByHalt(cause):
 		hint = "its kernel argument " + commandline.HaltName + " makes Talos halt if its disk has an installation, which only --reinstall wipes; otherwise " + hint
-	case cause == CauseKernelNeverCameUp && (!heard || last.Class != dhcp.ClassPlain):
+	case cause == api.CauseKernelNeverCameUp && (!heard || last.Class != dhcp.ClassPlain):
 		hint += "; " + firmwareHint + " (" + wording.ManualURL("upgrades.md#add-a-system-extension") + ")"
 	}
 	if n.manual {

@@ -8,6 +8,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/safety/power"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -84,12 +85,12 @@ func (env *environment) unfinishedRun(cluster string) (string, error) {
 // touched reports whether a run that stopped at this record may have changed the machine in a way
 // that must not be repeated (I8).
 func touched(record store.Node) bool {
-	switch state, at := State(record.State), step(record.Step); state {
-	case Armed:
+	switch state, at := lifecycle.State(record.State), step(record.Step); state {
+	case lifecycle.Armed:
 		return at != stepNone && at != stepAsking
-	case Maintenance:
+	case lifecycle.Maintenance:
 		return at == stepApplying || wipesData(record)
 	default:
-		return state.Between(PowerCycled, Ready)
+		return state.Between(lifecycle.PowerCycled, lifecycle.Ready)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/pxe/dhcp"
 	"github.com/talos-provision/provision/pxe/tftp"
 )
@@ -15,11 +17,11 @@ func TestTheFailureOfANodeNamesItsUnacknowledgedTFTP(t *testing.T) {
 	const diagnosis = "TFTP and a firewall"
 	own, router := netip.MustParseAddrPort("10.0.0.57:2070"), netip.MustParseAddrPort("10.1.0.1:2070")
 	for _, client := range []netip.AddrPort{own, router} {
-		c := atWork(t, PowerCycled, stepNone)
+		c := atWork(t, lifecycle.PowerCycled, stepNone)
 		n := pipelineOf(c, "a/node-1")
 		c.ObserveLease(dhcp.Lease{Class: dhcp.ClassPXE, MAC: board1.MACs[0], IP: own.Addr()})
 		c.ObserveTFTP(tftp.Transfer{Client: client, Started: time.Now(), Outcome: tftp.Failed, Diagnosis: diagnosis})
-		if cause, reason := n.networkBoot.stuck(); cause != CauseNoScript || !strings.Contains(reason, diagnosis) {
+		if cause, reason := n.networkBoot.stuck(); cause != api.CauseNoScript || !strings.Contains(reason, diagnosis) {
 			t.Errorf("from %s: the cause is %q: %s", client, cause, reason)
 		}
 		if event := n.networkBoot.followProblem(); (event.Message == diagnosis) != (client == own) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc/bmcreport"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -103,7 +104,7 @@ func (nb *networkBoot) bootFailed() (transition, error) {
 	}
 	if n.mayRetry() {
 		attempts, budget := n.snapshot().Attempts, n.env.budgets().Attempts
-		return transition{State: Pending, Message: fmt.Sprintf("attempt %d of %d: %s; retrying", attempts, budget, reason)}, nil
+		return transition{State: lifecycle.Pending, Message: fmt.Sprintf("attempt %d of %d: %s; retrying", attempts, budget, reason)}, nil
 	}
 	return transition{}, nb.explainTimeout("")
 }

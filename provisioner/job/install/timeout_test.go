@@ -11,6 +11,8 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/pxe/dhcp"
@@ -28,7 +30,9 @@ func withServer(t *testing.T, name string, profile redfishtest.Profile, test fun
 	})
 }
 
-func (s *sim) toMaintenance() store.Event { return s.run(Request{Until: UntilMaintenance}, longest) }
+func (s *sim) toMaintenance() store.Event {
+	return s.run(Request{Until: api.UntilMaintenance}, longest)
+}
 
 func withoutBootProgress() redfishtest.Profile {
 	p := redfishtest.Generic()
@@ -59,7 +63,7 @@ func TestASlowServerComesUpInItsFirstAttempt(t *testing.T) {
 	} {
 		withServer(t, name, tt.profile, func(t *testing.T, s *sim, m *simServer) {
 			m.post, s.options.Inventory.Nodes[0].BootTimeout = tt.post, tt.timeout
-			if e := s.toMaintenance(); State(e.State) != Maintenance || m.bmc.PowerOns() != 1 {
+			if e := s.toMaintenance(); lifecycle.State(e.State) != lifecycle.Maintenance || m.bmc.PowerOns() != 1 {
 				t.Errorf("%+v after %d power-ons", e, m.bmc.PowerOns())
 			}
 		})
@@ -71,29 +75,29 @@ func TestI7ABootEndsAtTheSameTimeWithAndWithoutRestarts(t *testing.T) {
 	for name, tt := range map[string]struct {
 		fault func(*simServer)
 		after time.Duration
-		cause Cause
+		cause api.Cause
 	}{
-		"endless self-test": {func(m *simServer) { m.post = longest }, 45 * time.Minute, CauseNoDHCP},
-		"nothing to boot":   {func(m *simServer) { m.noCable = true }, 15 * time.Minute, CauseNoDHCP},
-		"boot loop":         {func(m *simServer) { m.post, m.loops = 3*time.Minute, true }, 18*time.Minute + 20*time.Second, CauseKernelNeverCameUp},
+		"endless self-test": {func(m *simServer) { m.post = longest }, 45 * time.Minute, api.CauseNoDHCP},
+		"nothing to boot":   {func(m *simServer) { m.noCable = true }, 15 * time.Minute, api.CauseNoDHCP},
+		"boot loop":         {func(m *simServer) { m.post, m.loops = 3*time.Minute, true }, 18*time.Minute + 20*time.Second, api.CauseKernelNeverCameUp},
 	} {
 		for _, lifetime := range []time.Duration{time.Hour, 7 * time.Minute} {
 			withServer(t, fmt.Sprint(name, " ", lifetime), redfishtest.HPE(), func(t *testing.T, s *sim, m *simServer) {
 				tt.fault(m)
 				s.options.Budgets.Attempts = 1
 				var e store.Event
-				for i := 0; i < 10 && State(e.State) != Failed; i++ {
+				for i := 0; i < 10 && lifecycle.State(e.State) != lifecycle.Failed; i++ {
 					s.restart()
-					e = s.run(Request{Until: UntilMaintenance}, lifetime)
+					e = s.run(Request{Until: api.UntilMaintenance}, lifetime)
 				}
 				ended, starts := e.Time, 1
-				if tt.cause == CauseKernelNeverCameUp { // its own disk then has a timeout too
+				if tt.cause == api.CauseKernelNeverCameUp { // its own disk then has a timeout too
 					ended, starts = s.told("may have halted")[0].Time, 2
 					if took := e.Time.Sub(s.told("waiting for the system")[0].Time); took.Truncate(time.Minute) != 15*time.Minute {
 						t.Errorf("it waited %s for its own disk", took)
 					}
 				}
-				if took := ended.Sub(s.told("powering on")[0].Time); Cause(e.Cause) != tt.cause || (took-tt.after).Truncate(time.Minute) != 0 || took < tt.after || m.bmc.PowerOns() != starts {
+				if took := ended.Sub(s.told("powering on")[0].Time); api.Cause(e.Cause) != tt.cause || (took-tt.after).Truncate(time.Minute) != 0 || took < tt.after || m.bmc.PowerOns() != starts {
 					t.Errorf("%+v after %s and %d power-ons, want %q after %s", e, took, m.bmc.PowerOns(), tt.cause, tt.after)
 				}
 				wantAllIn(t, e.Hint, "bootTimeout", "provision console node-1 --cluster a")
@@ -114,8 +118,8 @@ func TestSilenceIsExplainedOnceAfterThreeMinutes(t *testing.T) {
 			m.noCable = true
 			packet := s.c.ObserveDHCP("eno2")
 			time.AfterFunc(2*time.Minute, func() { others(s.c, packet) })
-			e := s.run(Request{Until: UntilMaintenance}, 14*time.Minute)
-			if after := e.Time.Sub(s.told("powering on")[0].Time); after.Truncate(time.Minute) != 3*time.Minute || State(e.State) != PowerCycled {
+			e := s.run(Request{Until: api.UntilMaintenance}, 14*time.Minute)
+			if after := e.Time.Sub(s.told("powering on")[0].Time); after.Truncate(time.Minute) != 3*time.Minute || lifecycle.State(e.State) != lifecycle.PowerCycled {
 				t.Errorf("the last event came after %s: %+v", after, e)
 			}
 			wantAllIn(t, e.Message, want, m.facts.MACs[0], m.facts.MACs[1], "eno2", "portfast", "provision console node-1 --cluster a")
@@ -126,8 +130,8 @@ func TestSilenceIsExplainedOnceAfterThreeMinutes(t *testing.T) {
 	}
 	withServer(t, "a later stage", redfishtest.Dell(), func(t *testing.T, s *sim, m *simServer) {
 		m.kernel = time.Hour
-		e := s.run(Request{Until: UntilMaintenance}, 7*time.Minute)
-		wantAllIn(t, e.Message, stages[stageInitramfs].message, hints[CauseKernelNeverCameUp], "upgrades.md#add-a-system-extension")
+		e := s.run(Request{Until: api.UntilMaintenance}, 7*time.Minute)
+		wantAllIn(t, e.Message, stages[stageInitramfs].message, api.CauseHints[api.CauseKernelNeverCameUp], "upgrades.md#add-a-system-extension")
 	})
 }
 
@@ -142,7 +146,7 @@ func TestI30AFirmwareUpdateOutlastsTheLongestSelfTest(t *testing.T) {
 			time.AfterFunc(2*time.Minute, func() { m.bmc.SetTrouble(redfishtest.Trouble{Update: "Firmware Update: BIOS"}) })
 			time.AfterFunc(68*time.Minute, func() { m.bmc.SetTrouble(redfishtest.Trouble{}) })
 
-			if e := s.toMaintenance(); State(e.State) != Maintenance || m.bmc.PowerOns() != 1 {
+			if e := s.toMaintenance(); lifecycle.State(e.State) != lifecycle.Maintenance || m.bmc.PowerOns() != 1 {
 				t.Errorf("%+v after %d power-ons", e, m.bmc.PowerOns())
 			}
 		})
@@ -169,8 +173,8 @@ func TestAFailedBootNamesTheLastDHCPPacketAndItsRemedy(t *testing.T) {
 				s.c.ObserveLease(dhcp.Lease{MAC: mac.String(), Class: dhcp.ClassPXE, Type: dhcp.TypeOffer})
 				packet(p)
 			})
-			e := s.run(Request{Until: UntilMaintenance}, longest)
-			if Cause(e.Cause) != CauseNoScript || len(s.told(stages[stageDHCP].message)) > 0 {
+			e := s.run(Request{Until: api.UntilMaintenance}, longest)
+			if api.Cause(e.Cause) != api.CauseNoScript || len(s.told(stages[stageDHCP].message)) > 0 {
 				t.Errorf("%+v", s.events)
 			}
 			wantAllIn(t, fmt.Sprint(e), mac.String(), p.Message.String(), string(p.Ignored), remedy)
@@ -181,7 +185,7 @@ func TestAFailedBootNamesTheLastDHCPPacketAndItsRemedy(t *testing.T) {
 func TestWhatAnInstalledNodeWaitsForIsToldOnce(t *testing.T) {
 	t.Parallel()
 	withServer(t, "a stage", redfishtest.Dell(), func(t *testing.T, s *sim, _ *simServer) {
-		if e := s.run(Request{Until: UntilReady}, longest); State(e.State) != Ready || len(s.told(`stage "booting"`)) != 1 {
+		if e := s.run(Request{Until: api.UntilReady}, longest); lifecycle.State(e.State) != lifecycle.Ready || len(s.told(`stage "booting"`)) != 1 {
 			t.Errorf("%+v", s.events)
 		}
 	})
@@ -192,9 +196,9 @@ func TestWhatAnInstalledNodeWaitsForIsToldOnce(t *testing.T) {
 				{Service: "kubelet", Message: fmt.Sprintf(`exit code 1 (last log "%s no runtime")`, time.Now())},
 			}
 		}
-		e := s.run(Request{Until: UntilReady}, longest)
+		e := s.run(Request{Until: api.UntilReady}, longest)
 		told := s.told("exit code")
-		if len(told) != 1 || told[0].Time.Sub(s.bootstrapped) > time.Second || Cause(e.Cause) != CauseNotReady {
+		if len(told) != 1 || told[0].Time.Sub(s.bootstrapped) > time.Second || api.Cause(e.Cause) != api.CauseNotReady {
 			t.Fatalf("it told %+v, and ended with %+v", told, e)
 		}
 		for _, text := range []string{told[0].Message, e.Error} {
@@ -207,7 +211,7 @@ func TestI8TheTimeWithoutAProcessDoesNotCountAgainstReadiness(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		_, n, _ := inLife(t, &site{}, Installed, stepNone)
+		_, n, _ := inLife(t, &site{}, lifecycle.Installed, stepNone)
 		n.env.opts.PollInterval = time.Minute
 		n.record.Since = time.Now().Add(-24 * time.Hour)
 

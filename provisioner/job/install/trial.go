@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -20,7 +21,7 @@ import (
 // again before another is disturbed, and one that did not boot comes last.
 var (
 	trialRoles  = map[observation.Role]int{observation.Worker: -1, observation.ControlPlane: 1}
-	trialCauses = map[Cause]int{CauseKernelNeverCameUp: -1, CauseNoDHCP: 1, CauseNoScript: 1, CauseOverrideNotKept: 1, CausePower: 1}
+	trialCauses = map[api.Cause]int{api.CauseKernelNeverCameUp: -1, api.CauseNoDHCP: 1, api.CauseNoScript: 1, api.CauseOverrideNotKept: 1, api.CausePower: 1}
 )
 
 // risksUse reports whether a request may switch off a machine that may be in use.
@@ -30,12 +31,12 @@ func (r Request) risksUse() bool { return !r.Automatic || r.InstallPoweredOn }
 func orderTrial(nodes []PlanNode, request Request) {
 	var doubtful []*PlanNode
 	for i, p := range nodes {
-		if !p.Manual && !request.AllAtOnce && request.risksUse() && (p.MayBeInUse || p.Action == ActionResume && p.record.MayBeInUse && !p.Reinstall) {
+		if !p.Manual && !request.AllAtOnce && request.risksUse() && (p.MayBeInUse || p.Action == api.ActionResume && p.record.MayBeInUse && !p.Reinstall) {
 			doubtful = append(doubtful, &nodes[i])
 		}
 	}
 	rank := func(p *PlanNode) int {
-		if p.Action == ActionResume {
+		if p.Action == api.ActionResume {
 			return -100 // it is being tried already
 		}
 		return 10*trialRoles[p.role] + trialCauses[p.lastCause]
@@ -103,7 +104,7 @@ func (t *trial) pass(n *node) {
 func (t *trial) fail(n *node, f *Failure) {
 	t.change(n, func() {
 		switch {
-		case f.Cause == CauseConfigured:
+		case f.Cause == api.CauseConfigured:
 			t.stopped = n.Name + " looked the same, and turned out to be installed"
 		case n.mayRunUnseen():
 			t.stopped = n.Name + " was the canary, loaded its kernel, and is unreachable"
@@ -131,7 +132,7 @@ func (t *trial) turnOf(n *node) (first *node, changed <-chan struct{}, passed bo
 	case !member || t.passed[n]:
 		return nil, nil, member, nil
 	case why != "":
-		return nil, nil, false, held(CauseInUse, "it is powered on but unreachable, and was not touched: %s", why)
+		return nil, nil, false, held(api.CauseInUse, "it is powered on but unreachable, and was not touched: %s", why)
 	case t.queue[0] == n:
 		return nil, nil, false, nil
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // I14: Four machines are on and silent. The first two are control planes.
@@ -91,7 +93,7 @@ func TestI15AMachineThatWasSwitchedOnSinceThePlanIsHeld(t *testing.T) {
 		if _, err := c.Run(t.Context(), plan); err != nil {
 			t.Fatal(err)
 		}
-		if r, touched := l.record("a/node-1"), l.deeds("", didArm, didOff); Cause(r.Cause) != CauseInUse || len(touched) > 0 {
+		if r, touched := l.record("a/node-1"), l.deeds("", didArm, didOff); api.Cause(r.Cause) != api.CauseInUse || len(touched) > 0 {
 			t.Errorf("it is %s (%s), and was touched %d times", r.State, r.Error, len(touched))
 		}
 	})
@@ -124,7 +126,7 @@ func TestI14AControlPlaneWhosePowerOffFailsCountsAsTried(t *testing.T) {
 		if _, err := l.run(c, l.request("a")); err != nil {
 			t.Fatal(err)
 		}
-		if off, second := l.deeds("", didOff), l.record("a/node-2"); len(off) != 1 || State(second.State) != Held {
+		if off, second := l.deeds("", didOff), l.record("a/node-2"); len(off) != 1 || lifecycle.State(second.State) != lifecycle.Held {
 			t.Errorf("%d power-offs, and the second control plane is %s; want 1, and Held", len(off), second.State)
 		}
 	})

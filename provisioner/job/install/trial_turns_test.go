@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 )
 
@@ -31,7 +32,7 @@ func TestEachControlPlaneHasATrialOfItsOwn(t *testing.T) {
 	expect("a worker has passed", true, true, true, false, false)
 	tried.pass(nodes[2])
 	expect("a control plane has passed", true, true, true, true, false)
-	tried.fail(nodes[3], &Failure{Cause: CauseConfigured})
+	tried.fail(nodes[3], &Failure{Cause: api.CauseConfigured})
 	tried.leave(nodes[3])
 	expect("the next one was installed", true, true, true, false, false)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // turns are the node's shares of what only a few nodes may do at a time.
@@ -45,7 +46,7 @@ func (idn *identification) awaitInterval(ctx context.Context) error {
 
 	record, budgets := n.snapshot(), n.env.budgets()
 	if record.Attempts >= budgets.Attempts {
-		return failed(CauseBudget, "it was power cycled %d times in this run, which is its budget", record.Attempts)
+		return failed(api.CauseBudget, "it was power cycled %d times in this run, which is its budget", record.Attempts)
 	}
 	wait := n.untilReboot()
 	if wait <= 0 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -61,7 +62,7 @@ func TestI14ATimeoutOrTwoHoldNoHealthyNode(t *testing.T) {
 		l := newLab(t, 1, nodeOf("a", 1))
 		defer l.close()
 
-		if p := installBesideTimeouts(t, l, 2); p.Action == ActionHold {
+		if p := installBesideTimeouts(t, l, 2); p.Action == api.ActionHold {
 			t.Errorf("it is held: %s", p.Reason)
 		}
 	})
@@ -76,7 +77,7 @@ func TestI14ATimeoutIsNoReasonToAdviseAWipe(t *testing.T) {
 		p := installBesideTimeouts(t, l, 1000)
 		stored := l.record("a/node-1") // which `status` shows
 
-		if p.Action != ActionHold || !strings.Contains(stored.Error, context.DeadlineExceeded.Error()) {
+		if p.Action != api.ActionHold || !strings.Contains(stored.Error, context.DeadlineExceeded.Error()) {
 			t.Errorf("%s: %s", p.Action, stored.Error)
 		}
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
 )
@@ -48,7 +49,7 @@ func (a *away) leave(n *node, lost bool) {
 	if i := slices.Index(a.nodes, n); i >= 0 {
 		a.nodes = slices.Delete(a.nodes, i, i+1)
 		switch {
-		case Cause(n.snapshot().Cause) == CauseWorkloads:
+		case api.Cause(n.snapshot().Cause) == api.CauseWorkloads:
 			a.lost = append(a.lost, "a workload of "+n.Name)
 		case lost:
 			a.lost = append(a.lost, n.Name)
@@ -112,7 +113,7 @@ func (sg *serviceGuards) tryPlace(ctx context.Context) (placed bool, err error) 
 	others, hope := n.run.away.take(n, countAtOnce(g, n.run.observer, n.Cluster))
 	if !hope {
 		return false, &Failure{
-			Cause: CauseGuard, Hold: true, Hint: "repair that node, and then pass this one to --reinstall again",
+			Cause: api.CauseGuard, Hold: true, Hint: "repair that node, and then pass this one to --reinstall again",
 			Err: fmt.Errorf("%s did not come back, and maxUnavailable is %s", strings.Join(others, ", "), g.MaxUnavailable),
 		}
 	}

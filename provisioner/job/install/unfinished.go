@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -13,8 +14,8 @@ import (
 // goalWithin returns the goal to ask of a node, and notes what its file lacks. A new node that lacks a value stops
 // in maintenance. An installed one is never new, whatever an edit has taken from it (I11, I20), and no
 // machine is wiped that could not be installed afterwards (I12).
-func (pl *planner) goalWithin(p *PlanNode, m *observation.Machine, goal Goal) (Goal, *Failure) {
-	if goal == UntilMaintenance {
+func (pl *planner) goalWithin(p *PlanNode, m *observation.Machine, goal api.Goal) (api.Goal, *Failure) {
+	if goal == api.UntilMaintenance {
 		return goal, nil
 	}
 	config, _, _ := pl.env.configOf(p.node) // goalOf reports the error
@@ -24,12 +25,12 @@ func (pl *planner) goalWithin(p *PlanNode, m *observation.Machine, goal Goal) (G
 	case len(lacking) == 0, installed && !p.Reinstall:
 		return goal, nil
 	case p.Reinstall || goal != "":
-		f := failed(CauseMachineConfig, "it has no %s, so it cannot be installed", strings.Join(lacking, " and no "))
+		f := failed(api.CauseMachineConfig, "it has no %s, so it cannot be installed", strings.Join(lacking, " and no "))
 		f.Hint = "complete " + p.node.File + ", or run with --until maintenance"
 		return goal, f
 	}
 	p.Lacks = lacking
-	return UntilMaintenance, nil
+	return api.UntilMaintenance, nil
 }
 
 // lackNote says what keeps a node in maintenance, and what ends that.

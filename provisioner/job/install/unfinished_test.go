@@ -6,6 +6,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -41,7 +42,7 @@ func TestI14ANodeWithoutARoleAllowsABootstrapOnlyIfItIsNew(t *testing.T) {
 				running: map[string]talos.Running{"10.0.0.1": etcdOf(board1, true), "10.0.0.2": etcdOf(board2, true), host: tt.runs},
 				answers: map[string]talos.Observation{host: tt.answer},
 			}
-			c, first, _ := inLife(t, s, Installed, stepNone)
+			c, first, _ := inLife(t, s, lifecycle.Installed, stepNone)
 			c.env.inventory.Configs = byRole{configs{first.config}}
 			c.env.inventory.Nodes = append(c.env.inventory.Nodes, inventory.Node{
 				Name: "node-3", Cluster: "a", Install: true, IP: tt.ip, Serial: board.Serial, UUID: board.UUID, SecretsBundle: "secrets.yaml",

@@ -8,13 +8,14 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )
 
 func TestABootOfANodeIsNotedWithWhatItsFirmwareSaid(t *testing.T) {
 	t.Parallel()
-	c := atWork(t, Booting, "")
+	c := atWork(t, lifecycle.Booting, "")
 	state, err := store.Open(filepath.Join(stateDir(t), "state.db"))
 	if err != nil {
 		t.Fatal(err)
@@ -51,7 +52,7 @@ func TestABootOfANodeIsNotedWithWhatItsFirmwareSaid(t *testing.T) {
 
 func TestABootCircleDoesNotWearTheStoreOut(t *testing.T) {
 	t.Parallel()
-	c := atWork(t, Booting, "")
+	c := atWork(t, lifecycle.Booting, "")
 	state, err := store.Open(filepath.Join(stateDir(t), "state.db"))
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -27,7 +28,7 @@ func (p PlanNode) getsConfig() bool {
 	if p.correction != nil {
 		return p.failure == nil
 	}
-	return (p.Action == ActionInstall || p.Action == ActionConfigure) && p.config.Data() != nil
+	return (p.Action == api.ActionInstall || p.Action == api.ActionConfigure) && p.config.Data() != nil
 }
 
 // judgeJoining holds each node whose machine config has versions that do not fit its Talos or its cluster, secrets that
@@ -68,7 +69,7 @@ func (p PlanNode) withVersions(cluster versions.Cluster) PlanNode {
 	faults := versions.Check(versions.Node{Talos: p.TalosVersion, Images: p.config.Images()}, cluster)
 	fault, refused := faults.First(versions.Unsupported, versions.Behind, versions.FarAhead, versions.EtcdFlags, versions.EtcdDowngrade)
 	if refused {
-		f := held(CauseMachineConfig, "its machine config would start %s", fault)
+		f := held(api.CauseMachineConfig, "its machine config would start %s", fault)
 		return p.refuseConfig(f, versionsHint(fault, cluster))
 	}
 	if fault, differs := faults.First(versions.Ahead, versions.Downgrade); differs {
@@ -165,7 +166,7 @@ func (pl *planner) stayingControlPlanes(plan Plan, known *machines.Known) (stayi
 			if p.role == observation.ControlPlane && (!p.Reinstall || p.failure != nil) {
 				staying = append(staying, nodeAt{n, p.host})
 			}
-		case p.Action != "" && p.Action != ActionSkip, n.MachineType() == "worker", observation.Removed(known, n):
+		case p.Action != "" && p.Action != api.ActionSkip, n.MachineType() == "worker", observation.Removed(known, n):
 		case observer.PlannedRole(n) == observation.ControlPlane:
 			if host := cmp.Or(n.IP, known.Find(n, identity.Facts{}).Address); host != "" {
 				staying = append(staying, nodeAt{n, host})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -23,7 +24,7 @@ type diskPreparation struct {
 }
 
 // canSweep reports whether a run can wipe old system volumes of a node in maintenance.
-func (env *environment) canSweep(n inventory.Node, goal Goal) bool {
+func (env *environment) canSweep(n inventory.Node, goal api.Goal) bool {
 	return talos.WipesInMaintenance(n.TalosVersion) && !env.fetchesConfig(n, goal)
 }
 
@@ -44,7 +45,7 @@ func (dp *diskPreparation) prepareDisks(ctx context.Context) (replaces string, e
 	case err != nil:
 		return "", err
 	case m.Volumes == nil && named:
-		f := failed(CauseVolumes, "its volumes cannot be read in maintenance mode, so old ones may be left; %s", n.diskNote())
+		f := failed(api.CauseVolumes, "its volumes cannot be read in maintenance mode, so old ones may be left; %s", n.diskNote())
 		f.Hint = "pass it to --reinstall again"
 		return "", f
 	case m.Volumes == nil && len(n.volumes) == 0:
@@ -108,7 +109,7 @@ func (dp *diskPreparation) sweep(ctx context.Context, m *observation.Machine) er
 		return err
 	}
 	if err := permit.WipeLeftovers(ctx, n.env.opts.Prober, n.checkMachine); err != nil {
-		return &Failure{Cause: CauseVolumes, Err: fmt.Errorf("wipe its old system volumes: %w", err), Hint: "check the server console, and pass it to --reinstall again"}
+		return &Failure{Cause: api.CauseVolumes, Err: fmt.Errorf("wipe its old system volumes: %w", err), Hint: "check the server console, and pass it to --reinstall again"}
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -25,9 +27,9 @@ func (s *slowLister) Probe(ctx context.Context, host string) talos.Observation {
 
 func TestI14AReinstallationDoesNotTakeUnreadVolumesForEmptyDisks(t *testing.T) {
 	t.Parallel()
-	for slow, want := range map[int]Cause{2: "", 1000: CauseVolumes} {
+	for slow, want := range map[int]api.Cause{2: "", 1000: api.CauseVolumes} {
 		s := &slowLister{site: &site{answers: map[string]talos.Observation{"10.0.0.1": {State: talos.Maintenance, Facts: board1}}}, slow: slow}
-		c, n, _ := inLife(t, s.site, Maintenance, stepNone)
+		c, n, _ := inLife(t, s.site, lifecycle.Maintenance, stepNone)
 		c.env.opts.Prober, n.run.observer.Probe, n.reinstall = s, s.Probe, true
 		n.volumes = nil
 		if _, err := n.configuration.disks.prepareDisks(t.Context()); causeOf(err) != want || want == "" && (err != nil || s.probes <= slow) {

@@ -13,8 +13,10 @@ import (
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -79,7 +81,7 @@ func (nb *networkBoot) followWipe(ctx context.Context) (transition, error) {
 	case seen.wipe == wipeLoaded:
 		n.trace.setWipe(wipeIdle)
 		n.amend(beginStage)
-		return transition{State: Booting, Step: step(stageWiping), Message: "wiping its system disk and rebooting"}, nil
+		return transition{State: lifecycle.Booting, Step: step(stageWiping), Message: "wiping its system disk and rebooting"}, nil
 	case seen.rearmed || n.manual || !record.ToldToWipe.After(record.LastPowerOn):
 	case seen.stage == stageWiping, n.resumed && stages[seen.stage].rank < stages[stageInitramfs].rank: // the previous process may have missed the reboot
 		return nb.armAgain(ctx)
@@ -93,7 +95,7 @@ func (nb *networkBoot) orderWipe(permit preflight.Permit) (transition, error) {
 		return transition{}, err
 	}
 	nb.node.amend(func(r *store.Node) { r.ToldToWipe = time.Now() })
-	return transition{State: Booting, Step: step(stageBinary), Message: "told to wipe its system disk"}, nil
+	return transition{State: lifecycle.Booting, Step: step(stageBinary), Message: "told to wipe its system disk"}, nil
 }
 
 // wipeTime is how long a machine gets to start the kernel that it has loaded, and to wipe its disk.
@@ -122,7 +124,7 @@ func (nb *networkBoot) armAgain(ctx context.Context) (transition, error) {
 		}
 	}
 	if inFirmware() && n.snapshot().Attempts < n.env.budgets().Attempts {
-		return transition{State: Pending, Message: "in POST after its wipe, where its BMC does not accept a one-time boot; power cycling"}, nil
+		return transition{State: lifecycle.Pending, Message: "in POST after its wipe, where its BMC does not accept a one-time boot; power cycling"}, nil
 	}
 	if err != nil && ctx.Err() == nil {
 		n.env.opts.Log.Warn("the BMC does not accept the network boot after the wipe, so the firmware must select it",
@@ -143,19 +145,19 @@ func (nb *networkBoot) cameUpConfigured() (transition, error) {
 	n.noteInstallation()
 	switch {
 	case record.NoWipe:
-		return transition{}, held(CauseConfigured, "its disk still holds its installation, which runs again and was not wiped")
+		return transition{}, held(api.CauseConfigured, "its disk still holds its installation, which runs again and was not wiped")
 	case refusal != nil:
-		f := failed(CauseConfigured, "%s, which was not changed: %w", found, refusal.Err)
+		f := failed(api.CauseConfigured, "%s, which was not changed: %w", found, refusal.Err)
 		f.Hint = refusal.Hint
 		return transition{}, f
 	case record.ToldToWipe.IsZero():
-		return transition{}, failed(CauseConfigured, found)
+		return transition{}, failed(api.CauseConfigured, found)
 	}
 	n.amend(func(r *store.Node) { r.ToldToWipe = time.Time{} })
 	if record.Attempts >= budget {
-		return transition{}, failed(CauseConfigured, "%s. It was told to wipe it, and did not, in %d attempts", found, record.Attempts)
+		return transition{}, failed(api.CauseConfigured, "%s. It was told to wipe it, and did not, in %d attempts", found, record.Attempts)
 	}
-	return transition{State: Pending, Message: fmt.Sprintf("attempt %d of %d: it came up configured, so its disk was not wiped; retrying", record.Attempts, budget)}, nil
+	return transition{State: lifecycle.Pending, Message: fmt.Sprintf("attempt %d of %d: it came up configured, so its disk was not wiped; retrying", record.Attempts, budget)}, nil
 }
 
 // missedWipe reports whether a node that was told to wipe its disk runs its old installation again. Its firmware falls back
@@ -192,7 +194,7 @@ func cannotWipe(n inventory.Node) *Failure {
 	default:
 		return nil
 	}
-	f := &Failure{Cause: CauseArguments, Err: errors.New("it runs a configured Talos, and " + why), Hold: true}
+	f := &Failure{Cause: api.CauseArguments, Err: errors.New("it runs a configured Talos, and " + why), Hold: true}
 	if takesArguments(n) {
 		f.Hint = "fix the schematic in the inventory and retry"
 		return f
@@ -219,7 +221,7 @@ func (c *Controller) BegunReinstalls(run store.Run) (map[string]bool, error) {
 // endStale ends the machine's stale etcd data once a record shows it wiped. That comes before the record is stored, because
 // a run that continues may not see it in maintenance mode again (I8).
 func (n *node) endStale(r store.Node) error {
-	emptied := State(r.State).Rank() >= Maintenance.Rank() && (n.foundEmpty || !r.ToldToWipe.IsZero())
+	emptied := lifecycle.State(r.State).Rank() >= lifecycle.Maintenance.Rank() && (n.foundEmpty || !r.ToldToWipe.IsZero())
 	if n.machine.Stale == nil || !emptied || observation.KeepsEtcdData(n.volumes) {
 		return nil
 	}

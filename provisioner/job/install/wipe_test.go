@@ -12,6 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )
@@ -88,7 +90,7 @@ func reinstallAndDie(t *testing.T, at int, after, requests bool) (died bool) {
 	if died {
 		most = 2
 	}
-	if offs, wipes := k.cycles(); wipes != 1 || offs > most || State(k.record("a/node-1").State) != Maintenance {
+	if offs, wipes := k.cycles(); wipes != 1 || offs > most || lifecycle.State(k.record("a/node-1").State) != lifecycle.Maintenance {
 		t.Errorf("wiped %d times in %d power cycles, want once in at most %d; %+v\n%s", wipes, offs, most, k.record("a/node-1"), k.w.history(k.w.machines[0]))
 	}
 	k.close()
@@ -153,7 +155,7 @@ func TestI8AWipeIsRememberedBetweenTwoAttempts(t *testing.T) {
 				k.w.mu.Lock()
 				m.dead = true // its network port fails from the next boot on
 				k.w.mu.Unlock()
-			case State(r.State) == Pending && r.Attempts == 1:
+			case lifecycle.State(r.State) == lifecycle.Pending && r.Attempts == 1:
 				k.onRecord = nil
 				k.kill()
 				return errKilled
@@ -200,7 +202,7 @@ func TestI2AMachineWhoseReinstallFailedIsLeftAloneByTheNextRun(t *testing.T) {
 		m := k.w.machines[0]
 		m.dead = true
 		c := k.open()
-		if err := k.state.Record(store.Node{Cluster: "a", Name: "node-1", Run: "r0", State: string(Ready), ConfiguredBy: "r0"}, store.Event{Cluster: "a", Node: "node-1"}); err != nil {
+		if err := k.state.Record(store.Node{Cluster: "a", Name: "node-1", Run: "r0", State: string(lifecycle.Ready), ConfiguredBy: "r0"}, store.Event{Cluster: "a", Node: "node-1"}); err != nil {
 			t.Fatal(err)
 		}
 		k.w.mu.Lock()
@@ -212,7 +214,7 @@ func TestI2AMachineWhoseReinstallFailedIsLeftAloneByTheNextRun(t *testing.T) {
 		before, _ := k.cycles()
 		_, err := k.run(c, k.request("a"))
 		after, _ := k.cycles()
-		if record := k.record("a/node-1"); err != nil || State(record.State) != Held || record.Cause != string(CauseConfigured) || record.ConfiguredBy != "r0" || after != before {
+		if record := k.record("a/node-1"); err != nil || lifecycle.State(record.State) != lifecycle.Held || record.Cause != string(api.CauseConfigured) || record.ConfiguredBy != "r0" || after != before {
 			t.Errorf("%v: %+v after %d more power cycles; want it held as configured by r0, untouched", err, record, after-before)
 		}
 		k.close()
@@ -223,7 +225,7 @@ func TestI2AMachineWhoseReinstallFailedIsLeftAloneByTheNextRun(t *testing.T) {
 // started by then. The machine gets its config only in the boot that installs.
 func TestI8OnlyTheBootThatWipesHasTheArgument(t *testing.T) {
 	t.Parallel()
-	c, n, _ := inLife(t, &site{}, PowerCycled, stepNone)
+	c, n, _ := inLife(t, &site{}, lifecycle.PowerCycled, stepNone)
 	c.env.opts.Delivery, n.reinstall, n.record.LastPowerOn = DeliverByURL, true, time.Now().Add(-time.Minute)
 	n.run.AcceptDataLoss = true
 	n.run.Approved.Accepted = Request{AcceptDataLoss: true}.accepted()
@@ -273,7 +275,7 @@ func TestI8OnlyTheBootThatWipesHasTheArgument(t *testing.T) {
 // After a wipe, no error says that nothing was written.
 func TestI6AnErrorAfterAWipeSaysWhatIsOnTheDisk(t *testing.T) {
 	t.Parallel()
-	_, n, _ := inLife(t, &site{}, Maintenance, stepNone)
+	_, n, _ := inLife(t, &site{}, lifecycle.Maintenance, stepNone)
 	if got := n.diskNote(); got != "nothing was written" {
 		t.Errorf("without a wipe: %q", got)
 	}

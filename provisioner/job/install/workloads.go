@@ -7,10 +7,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 )
 
@@ -41,7 +43,7 @@ func (w workloadGuard) forget(gone record.DrainedNode) error {
 // recordBaseline keeps the counts of an earlier attempt, whose drain may have lowered them.
 func (w workloadGuard) recordBaseline(ctx context.Context, object guard.Node) error {
 	n := w.n
-	if object.IgnoresWorkloads || object.API.Workloads() == nil || n.goal != UntilReady {
+	if object.IgnoresWorkloads || object.API.Workloads() == nil || n.goal != api.UntilReady {
 		return nil
 	}
 	drained, err := w.listDrained()
@@ -60,26 +62,26 @@ func (w workloadGuard) recordBaseline(ctx context.Context, object guard.Node) er
 
 // findShortages names the workloads that an ended reinstallation of another node has left short. A node that has not come
 // back at all only counts for maxUnavailable.
-func (w workloadGuard) findShortages(ctx context.Context, g reinstall.Guards, cluster reinstall.Cluster) ([]rollout.Finding, error) {
+func (w workloadGuard) findShortages(ctx context.Context, g reinstall.Guards, cluster reinstall.Cluster) ([]finding.Finding, error) {
 	api := cluster.Workloads()
 	if api == nil || g.NoWorkloadWait {
 		return nil, nil
 	}
 	drained, err := w.listDrained()
-	var found []rollout.Finding
+	var found []finding.Finding
 	for _, d := range drained {
 		if w.isOwn(d) || w.n.run.away.has(func(other *node) bool { return other.Name == d.Node }) {
 			continue
 		}
 		switch now, errAPI := api.Compare(ctx, d.Before, false); {
 		case errAPI != nil:
-			found = append(found, rollout.Find(rollout.CodeKubernetesAPI, "", "count the Ready pods of %s: %v", d.Node, errAPI))
+			found = append(found, finding.Find(finding.CodeKubernetesAPI, "", "count the Ready pods of %s: %v", d.Node, errAPI))
 		case !now.NodeReady:
 		case len(now.Shortages) == 0:
 			err = errors.Join(err, w.forget(d))
 		default:
 			withoutReason := func(string) string { return "" } // only the other node could redact it
-			f := rollout.Find(rollout.CodeNotReady, "", "since the drain of %s, %s", d.Node, now.Describe(withoutReason))
+			f := finding.Find(finding.CodeNotReady, "", "since the drain of %s, %s", d.Node, now.Describe(withoutReason))
 			f.Hint = now.Advise()
 			found = append(found, f)
 		}
@@ -106,7 +108,7 @@ func (w workloadGuard) awaitReturn(ctx context.Context, returnToService func(con
 		err = w.awaitStorage(ctx, g)
 	}
 	if short, timedOut := errors.AsType[*guard.WorkloadError](err); timedOut {
-		return &Failure{Cause: CauseWorkloads, Err: fmt.Errorf("it is installed and Ready, but %w", short), Hint: short.Hint + "; " + hints[CauseWorkloads]}
+		return &Failure{Cause: api.CauseWorkloads, Err: fmt.Errorf("it is installed and Ready, but %w", short), Hint: short.Hint + "; " + api.CauseHints[api.CauseWorkloads]}
 	}
 	if err != nil {
 		return err
@@ -169,4 +171,4 @@ func (w workloadGuard) awaitPods(ctx context.Context, g reinstall.Guards, before
 }
 
 // isReinstalling is false for a node that waits for its drain or its workloads, or two would wait for each other.
-func isReinstalling(n *node) bool { return n.State().Between(Armed, Installed) }
+func isReinstalling(n *node) bool { return n.State().Between(lifecycle.Armed, lifecycle.Installed) }

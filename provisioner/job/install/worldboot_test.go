@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/pxe/dhcp"
@@ -354,20 +355,20 @@ func (w *world) judge(c *Controller, e store.Event) {
 	if e.NeedsPerson {
 		w.askPerson(m, e)
 	}
-	switch State(e.State) {
-	case PowerCycled:
-		if m != nil && m.edited && State(e.Previous) == PowerCycled {
+	switch lifecycle.State(e.State) {
+	case lifecycle.PowerCycled:
+		if m != nil && m.edited && lifecycle.State(e.Previous) == lifecycle.PowerCycled {
 			return // a run that goes on repeats its record, and the BMC may have another machine by now
 		}
 		if m == nil || !m.launched {
 			w.breach("I4: %s/%s is said to be power cycled, and was not switched on with an override that was read back\n%s", e.Cluster, e.Node, w.history(m))
 		}
-	case Maintenance:
-		if State(e.Previous) == Maintenance {
+	case lifecycle.Maintenance:
+		if lifecycle.State(e.Previous) == lifecycle.Maintenance {
 			return // it is no news
 		}
 		since, truth := time.Now().Add(-2*time.Second), w.truths[e.Cluster+" "+e.Run]
-		if State(e.Previous) == Pending && truth != nil && truth.last != nil { // the plan of its order has asked it
+		if lifecycle.State(e.Previous) == lifecycle.Pending && truth != nil && truth.last != nil { // the plan of its order has asked it
 			since = truth.last.began
 		}
 		if m == nil || m.answered.IsZero() || m.answered.Before(since) {
@@ -375,17 +376,17 @@ func (w *world) judge(c *Controller, e store.Event) {
 			return
 		}
 		m.launched, m.ended = false, time.Now()
-		if truth != nil && m.cycledOn && State(e.Previous) != Pending {
+		if truth != nil && m.cycledOn && lifecycle.State(e.Previous) != lifecycle.Pending {
 			truth.passed = true
 		}
-	case Configured:
+	case lifecycle.Configured:
 		if m != nil && m.system != nil {
 			m.found = true
 		}
-	case Failed, Held:
+	case lifecycle.Failed, lifecycle.Held:
 		if m != nil {
 			m.launched, m.ended = false, time.Now()
-			if State(e.State) == Failed && !m.on && m.offBy != 0 && !m.spoiled && !m.edited {
+			if lifecycle.State(e.State) == lifecycle.Failed && !m.on && m.offBy != 0 && !m.spoiled && !m.edited {
 				w.breach("I6: %s was given up, and left off: %s\n%s", m.name, e.Error, w.history(m))
 			}
 		}

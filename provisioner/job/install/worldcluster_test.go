@@ -7,7 +7,6 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -126,7 +125,7 @@ type kubernetes struct {
 	epoch   int
 }
 
-func (k kubernetes) Nodes(context.Context) (nodes []guard.KubernetesNode, err error) {
+func (k kubernetes) Nodes(context.Context) (nodes []workloads.KubernetesNode, err error) {
 	k.w.mu.Lock()
 	defer k.w.mu.Unlock()
 	if !k.w.clusters[k.cluster].quorate() {
@@ -134,7 +133,7 @@ func (k kubernetes) Nodes(context.Context) (nodes []guard.KubernetesNode, err er
 	}
 	for _, m := range k.w.machines {
 		if s := m.system; s != nil && s.cluster == k.cluster {
-			nodes = append(nodes, guard.KubernetesNode{Name: s.hostname, Addresses: []string{s.address}, Ready: m.talos == configuredNow})
+			nodes = append(nodes, workloads.KubernetesNode{Name: s.hostname, Addresses: []string{s.address}, Ready: m.talos == configuredNow})
 		}
 	}
 	return nodes, nil

@@ -161,7 +161,7 @@ func (e *EtcdWorld) Controller(i Inventory, state *store.Store, budgets Budgets,
 	_, epoch := e.w.controller()
 	c, err := New(Options{
 		Inventory: i, Dial: e.w.dialer(epoch), Prober: etcdProber{e.w, e}, Store: state, OnEvent: onEvent,
-		Power: Power{Parallel: 3, Window: time.Second}, Budgets: budgets, PollInterval: 10 * time.Second,
+		Power: power.Limits{Parallel: 3, Window: time.Second}, Budgets: budgets, PollInterval: 10 * time.Second,
 	})
 	if err != nil {
 		return nil, err

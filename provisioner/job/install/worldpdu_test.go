@@ -10,7 +10,10 @@ import (
 	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/safety/outlet"
+	"github.com/talos-provision/provision/provisioner/safety/power"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 )
 
@@ -42,7 +45,7 @@ func inRack(t *testing.T, size int, test func(*testing.T, *rack)) {
 			On: []string{"on", "{outlet}"}, Off: []string{"off", "{outlet}"}, Status: []string{"status", "{outlet}"},
 		}}
 		defer r.close()
-		r.w.calm, r.power = true, Power{Parallel: size}
+		r.w.calm, r.power = true, power.Limits{Parallel: size}
 		for _, m := range r.w.machines {
 			m.on, r.feeds = false, append(r.feeds, m)
 		}
@@ -99,8 +102,8 @@ func (r *rack) swap() { r.change(func() { r.feeds[0], r.feeds[1] = r.feeds[1], r
 
 // outcome is how a node has ended, and what the state says about its machine.
 type outcome struct {
-	State        State
-	Cause        Cause
+	State        lifecycle.State
+	Cause        api.Cause
 	Proven, Held bool
 }
 
@@ -119,7 +122,7 @@ func (r *rack) install(nodes int) (outcomes []outcome, commands []string) {
 	}
 	for _, n := range r.nodes {
 		record, found := r.record(n.ID()), known.Find(n, identity.Facts{})
-		outcomes = append(outcomes, outcome{State(record.State), Cause(record.Cause), found.Outlet != nil, found.Hold != nil})
+		outcomes = append(outcomes, outcome{lifecycle.State(record.State), api.Cause(record.Cause), found.Outlet != nil, found.Hold != nil})
 	}
 	r.change(func() { commands, r.commands = r.commands, nil })
 	return outcomes, commands

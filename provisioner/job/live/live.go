@@ -17,6 +17,7 @@ import (
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/live/clients"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/state/clusters"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -99,7 +100,7 @@ func (c *Cluster) Claim(ctx context.Context, what string) (release func(context.
 	if former, err := c.Registry().StoredName(c.Name); err != nil {
 		return nil, err
 	} else if former != c.Name {
-		return nil, fmt.Errorf("%w: %s was renamed, and a job still works under a former name: see `provision status`", guard.ErrLocked, c.Name)
+		return nil, fmt.Errorf("%w: %s was renamed, and a job still works under a former name: see `provision status`", workloads.ErrLocked, c.Name)
 	}
 	nodes := c.Nodes()
 	ids := make([]string, 0, len(nodes))
@@ -108,7 +109,7 @@ func (c *Cluster) Claim(ctx context.Context, what string) (release func(context.
 	}
 	claim, err := c.State.Claim(ctx, ids, what)
 	if errors.Is(err, store.ErrClaimed) {
-		return nil, fmt.Errorf("%w: %w", guard.ErrLocked, err)
+		return nil, fmt.Errorf("%w: %w", workloads.ErrLocked, err)
 	}
 	if err != nil {
 		return nil, err

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
-	"github.com/talos-provision/provision/provisioner/daemon/host"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/machines"
@@ -119,7 +119,7 @@ func (b *Batch) currentObserver(ctx context.Context) (*observation.Observer, err
 	}
 	b.observer = &observation.Observer{
 		Fleet: b.fleet, Known: known, Probe: talos.Prober{}.Probe,
-		Admin: observation.Admins(host.NewAccesses(b.opts.Configs).Of, 0), Config: observation.Configs(b.opts.Configs),
+		Admin: observation.Admins(machineconfig.NewAccesses(b.opts.Configs).Of, 0), Config: observation.Configs(b.opts.Configs),
 	}
 	b.stateErr, b.holdsRead = err, time.Now()
 	return b.observer, err

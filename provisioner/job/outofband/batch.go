@@ -17,8 +17,6 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
-	"github.com/talos-provision/provision/provisioner/daemon/host"
-	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/safety/outlet"
 	"github.com/talos-provision/provision/provisioner/safety/power"
@@ -38,7 +36,7 @@ type Options struct {
 	Confirm func(context.Context, []*Machine) error
 	// Meanwhile calls work, and may show the result of Waiting until it returns.
 	Meanwhile func(work func())
-	Power     install.Power
+	Power     power.Limits
 
 	BMCs     *bmc.Pool
 	Password func(context.Context, inventory.BMC) (string, error)
@@ -120,7 +118,7 @@ func (b *Batch) change(ctx context.Context) error {
 	if err := b.admit(ctx); err != nil {
 		return err
 	}
-	window := install.NewPowerWindow(b.opts.Power)
+	window := power.NewWindow(b.opts.Power)
 	b.each(ctx, func(ctx context.Context, m *Machine) error {
 		defer b.logOut(ctx, m)
 		if b.Job.powersOn != nil && b.Job.powersOn(m) {
@@ -205,7 +203,7 @@ func (b *Batch) logIn(ctx context.Context, m *Machine) error {
 	}
 	node := m.Node
 	node.BMC = m.BMC
-	config := host.BMC(node)
+	config := power.ConfigOf(node)
 	config.Password, config.Expected, config.Log, config.Trace = password, m.Node.Facts(), b.opts.Log, b.opts.Trace
 	client, err := b.opts.BMCs.Dial(ctx, config)
 	if err == nil {

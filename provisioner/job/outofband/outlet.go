@@ -8,7 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
-	"github.com/talos-provision/provision/provisioner/daemon/host"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
@@ -122,7 +122,7 @@ func (m *Machine) cutOutlet(ctx context.Context) error {
 }
 
 func (b *Batch) shutDown(ctx context.Context, m *Machine) error {
-	access, err := host.NewAccesses(b.opts.Configs).Of(m.Node)
+	access, err := machineconfig.NewAccesses(b.opts.Configs).Of(m.Node)
 	if err != nil {
 		return err
 	}

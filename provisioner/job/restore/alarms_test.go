@@ -8,10 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // withoutQuorum runs a test on the virtual clock, with a site that needs a restore.
@@ -38,7 +38,7 @@ func TestI22ARestorePrefersACleanSnapshotAndNamesTheNewerOne(t *testing.T) {
 			t.Helper()
 			marked := s.backUpUnder(talos.AlarmNoSpace, "full")
 			s.clusterID = clusterID
-			for _, request := range []web.RestoreRequest{{}, {Snapshot: marked}} {
+			for _, request := range []api.RestoreRequest{{}, {Snapshot: marked}} {
 				plan, err := s.newRestore(request).Plan(t.Context())
 				if err != nil || len(plan.Refusals) > 0 || strings.HasSuffix(plan.Snapshot.Location, marked) != (request.Snapshot != "") ||
 					strings.Count(strings.Join(plan.Notes, "\n"), marked) != 1 {
@@ -55,7 +55,7 @@ func TestARestoreDisarmsTheAlarmOfItsSnapshotAndWrites(t *testing.T) {
 		withoutQuorum(t, alarm, func(t *testing.T, s *site) {
 			t.Helper()
 			s.apiServerWrites, s.withoutDiscovery = true, true
-			must(t, s.restore(t.Context(), web.RestoreRequest{Snapshot: s.backUpUnder(alarm, "latest")}))
+			must(t, s.restore(t.Context(), api.RestoreRequest{Snapshot: s.backUpUnder(alarm, "latest")}))
 			if s.alarm != "" || s.writes != 1 || s.unfinished() || alarm != "" && !s.told(alarm) {
 				t.Errorf("alarm %q, %d writes, unfinished %t, events %+v", s.alarm, s.writes, s.unfinished(), s.events)
 			}
@@ -72,7 +72,7 @@ func TestI8ARestoreThatIsKilledAnywhereStillDisarms(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSite(t)
 			s.loseQuorum()
-			request := web.RestoreRequest{Snapshot: s.backUpUnder(talos.AlarmNoSpace, "full")}
+			request := api.RestoreRequest{Snapshot: s.backUpUnder(talos.AlarmNoSpace, "full")}
 			if killed = s.killAt(step, request); killed && (s.unfinished() || s.recoveries == 0) {
 				must(t, s.restore(t.Context(), request))
 			}
@@ -99,7 +99,7 @@ func TestAnAlarmThatReturnsEndsTheRestoreWithItsRemedy(t *testing.T) {
 			t.Helper()
 			s.relapse, s.apiServerWrites = tt.relapse, tt.apiServerWrites
 			began := time.Now()
-			err := s.restore(t.Context(), web.RestoreRequest{Snapshot: s.backUpUnder(tt.inSnapshot, "latest")})
+			err := s.restore(t.Context(), api.RestoreRequest{Snapshot: s.backUpUnder(tt.inSnapshot, "latest")})
 			if err == nil || !strings.Contains(err.Error(), tt.relapse) || !strings.Contains(err.Error(), tt.remedy) {
 				t.Errorf("the error is %v", err)
 			}
@@ -119,7 +119,7 @@ func TestTheWriteOfARestoreIsRetriedUntilTheTimeout(t *testing.T) {
 		withoutQuorum(t, refusedFor.String(), func(t *testing.T, s *site) {
 			t.Helper()
 			s.writeErr, s.writableAt = errors.New("a webhook is down"), time.Now().Add(refusedFor)
-			err := s.restore(t.Context(), web.RestoreRequest{})
+			err := s.restore(t.Context(), api.RestoreRequest{})
 			if succeeds && (err != nil || s.writes != 1) || !succeeds && !errors.Is(err, s.writeErr) || s.unfinished() == succeeds {
 				t.Errorf("%d writes, unfinished %t: %v", s.writes, s.unfinished(), err)
 			}
@@ -133,7 +133,7 @@ func TestARestoreSucceedsWithoutARouteToKubernetesAndSaysSo(t *testing.T) {
 		t.Helper()
 		s.apiErr = errors.New("no route to the API")
 		began := time.Now()
-		must(t, s.restore(t.Context(), web.RestoreRequest{}))
+		must(t, s.restore(t.Context(), api.RestoreRequest{}))
 		if took := time.Since(began); !s.told(s.apiErr.Error()) || s.unfinished() || took > 5*time.Minute {
 			t.Errorf("unfinished %t after %v, events %+v", s.unfinished(), took, s.events)
 		}

@@ -10,10 +10,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/clusters"
 	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
 	"github.com/talos-provision/provision/provisioner/state/machines"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // stale returns the control planes that the state takes for stale.
@@ -27,7 +27,7 @@ func (s *site) stale() (names []string) {
 	return names
 }
 
-func (s *site) plan(request web.RestoreRequest) web.RestorePlan {
+func (s *site) plan(request api.RestoreRequest) api.RestorePlan {
 	s.t.Helper()
 	plan, err := s.newRestore(request).Plan(s.t.Context())
 	must(s.t, err)
@@ -35,7 +35,7 @@ func (s *site) plan(request web.RestoreRequest) web.RestorePlan {
 }
 
 // killAfterWipe leaves an unfinished restore.
-func (s *site) killAfterWipe(request web.RestoreRequest) {
+func (s *site) killAfterWipe(request api.RestoreRequest) {
 	for step := 0; slices.Max(s.wipes()) == 0; step++ {
 		s.killAt(step, request)
 	}
@@ -43,7 +43,7 @@ func (s *site) killAfterWipe(request web.RestoreRequest) {
 
 func TestI15ARestoreThatHasWipedNothingLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
-	request := web.RestoreRequest{AcceptDataLoss: true}
+	request := api.RestoreRequest{AcceptDataLoss: true}
 	fails := func(s *site) {
 		if s.restore(s.t.Context(), request) == nil {
 			s.t.Fatal("the restore has succeeded")
@@ -74,7 +74,7 @@ func TestI15ARestoreThatHasWipedNothingLeavesNothingBehind(t *testing.T) {
 				if end(s); s.unfinished() || s.stale() != nil || s.suspended || slices.Max(s.wipes()) > 0 {
 					t.Errorf("unfinished %t, stale %q, suspended %t, wipes %v", s.unfinished(), s.stale(), s.suspended, s.wipes())
 				}
-				if plan := s.plan(web.RestoreRequest{}); len(plan.Refusals) != 1 || plan.Refusals[0].Code != codeQuorum || plan.Accepted != nil {
+				if plan := s.plan(api.RestoreRequest{}); len(plan.Refusals) != 1 || plan.Refusals[0].Code != codeQuorum || plan.Accepted != nil {
 					t.Errorf("the next plan is %+v", plan)
 				}
 			})
@@ -87,7 +87,7 @@ func TestARestoreThatHasWipedOneControlPlaneIsUnfinished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		s.controlPlanes[1].refuses, s.controlPlanes[2].data = "wipe", ""
-		err := s.restore(t.Context(), web.RestoreRequest{AcceptDataLoss: true})
+		err := s.restore(t.Context(), api.RestoreRequest{AcceptDataLoss: true})
 		record, _ := restore.Load(clusters.Registry{State: s.state}, "prod") // it is empty then
 		if want := []string{"cp-1", "cp-3"}; err == nil || !s.suspended || !slices.Equal(record.Emptied(), want) {
 			t.Errorf("%v, suspended %t, empty %q, want %q", err, s.suspended, record.Emptied(), want)
@@ -101,12 +101,12 @@ func TestI8ARestoreOfEmptyControlPlanesIsUnfinishedOnceItRecovers(t *testing.T) 
 		synctest.Test(t, func(t *testing.T) {
 			s := newSite(t)
 			s.controlPlanes[0].data, s.controlPlanes[1].data, s.controlPlanes[2].off = "", "", true
-			killed = s.killAt(step, web.RestoreRequest{})
+			killed = s.killAt(step, api.RestoreRequest{})
 			if recovers := s.recoveries > 0; (s.stale() != nil) != recovers || s.unfinished() && !recovers {
 				t.Errorf("step %d: %d recoveries, stale %q, unfinished %t", step, s.recoveries, s.stale(), s.unfinished())
 			}
 			if s.unfinished() || s.recoveries == 0 {
-				must(t, s.restore(t.Context(), web.RestoreRequest{}))
+				must(t, s.restore(t.Context(), api.RestoreRequest{}))
 			}
 			if time.Sleep(recoveryTime); s.recoveries != 1 || !slices.Equal(s.allData(), []string{"backed up", "backed up", "newer"}) {
 				t.Errorf("step %d: %d recoveries, data %q", step, s.recoveries, s.allData())
@@ -120,9 +120,9 @@ func TestAPlanNamesTheAcceptedRisksAndWhereTheyAreFrom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		s.controlPlanes[2].silent = true
-		s.killAfterWipe(web.RestoreRequest{AcceptDataLoss: true, Lost: []string{"cp-3"}})
+		s.killAfterWipe(api.RestoreRequest{AcceptDataLoss: true, Lost: []string{"cp-3"}})
 		remembered := map[string]bool{}
-		for _, risk := range s.plan(web.RestoreRequest{NoSave: true, WipeVolumes: "data"}).Accepted {
+		for _, risk := range s.plan(api.RestoreRequest{NoSave: true, WipeVolumes: "data"}).Accepted {
 			remembered[risk.Flag] = risk.Remembered
 		}
 		if diff := cmp.Diff(map[string]bool{"--accept-data-loss": true, "--lost cp-3": true, "--no-save": false, "--wipe-volumes data": false}, remembered); diff != "" {
@@ -136,7 +136,7 @@ func withStaleMembers(t *testing.T) *site {
 	t.Helper()
 	s := newSite(t)
 	s.controlPlanes[1].off, s.controlPlanes[2].off = true, true
-	must(t, s.restore(t.Context(), web.RestoreRequest{}))
+	must(t, s.restore(t.Context(), api.RestoreRequest{}))
 	if !slices.Equal(s.stale(), []string{"cp-2", "cp-3"}) {
 		t.Fatalf("stale are %q", s.stale())
 	}
@@ -148,7 +148,7 @@ func TestALaterRestoreEndsOnlyTheStaleDataThatItWipes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := withStaleMembers(t)
 		s.controlPlanes[1].off, s.recovered = false, ""
-		request := web.RestoreRequest{AcceptDataLoss: true}
+		request := api.RestoreRequest{AcceptDataLoss: true}
 		if notes := s.plan(request).Notes; slices.ContainsFunc(notes, func(note string) bool { return strings.Contains(note, "power on") }) {
 			t.Errorf("the plan advises a power-on: %q", notes)
 		}
@@ -164,7 +164,7 @@ func TestAStaleMemberThatWasWipedByHandAndHasRejoinedIsNotStale(t *testing.T) {
 		s := withStaleMembers(t)
 		staleAfterAJob := func(want ...string) {
 			t.Helper()
-			cluster := s.newRestore(web.RestoreRequest{}).cluster
+			cluster := s.newRestore(api.RestoreRequest{}).cluster
 			must(t, cluster.Identify(t.Context(), nil))
 			if must(t, cluster.NoteInstalled("job")); !slices.Equal(s.stale(), want) {
 				t.Errorf("stale are %q, want %q", s.stale(), want)

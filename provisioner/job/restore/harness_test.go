@@ -23,6 +23,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/backup"
 	"github.com/talos-provision/provision/provisioner/job/live"
@@ -32,7 +33,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // The times of the simulated control planes. As in Talos, an order is answered before it takes effect.
@@ -186,10 +186,10 @@ func dataOf(snapshot []byte) string {
 func (s *site) loseQuorum() { s.controlPlanes[1].data, s.controlPlanes[2].data = "", "" }
 
 // newRestore returns the restore of a new process.
-func (s *site) newRestore(request web.RestoreRequest) *Restore {
+func (s *site) newRestore(request api.RestoreRequest) *Restore {
 	s.t.Helper()
 	if request.Cluster = "prod"; request.Identities == "" {
-		request.Identities = web.Identities(s.key)
+		request.Identities = api.Identities(s.key)
 	}
 	api := talosAPI{site: s}
 	simulated := &clients.Set{
@@ -220,7 +220,7 @@ func (s *site) newRestore(request web.RestoreRequest) *Restore {
 	return r
 }
 
-func (s *site) restore(ctx context.Context, request web.RestoreRequest) error {
+func (s *site) restore(ctx context.Context, request api.RestoreRequest) error {
 	r := s.newRestore(request)
 	plan, err := r.Plan(ctx)
 	if err == nil && len(plan.Refusals) > 0 {
@@ -233,7 +233,7 @@ func (s *site) restore(ctx context.Context, request web.RestoreRequest) error {
 }
 
 // killAt runs a restore, and kills it at a step. From then on it can neither call a node nor write the state.
-func (s *site) killAt(step int, request web.RestoreRequest) (killed bool) {
+func (s *site) killAt(step int, request api.RestoreRequest) (killed bool) {
 	s.t.Helper()
 	ctx, cancel := context.WithCancel(s.t.Context())
 	defer cancel()

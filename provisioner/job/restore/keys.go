@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/backup"
 	"github.com/talos-provision/provision/provisioner/job/backup/agekeys"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 const codeSaveUnreadable = "save-unreadable"
@@ -35,7 +35,7 @@ func (r *Restore) unsaved() []plane {
 }
 
 // checkRemainsKey refuses to save what may be the newest data to a key that the operator cannot show (I12).
-func (r *Restore) checkRemainsKey() ([]web.Obstacle, error) {
+func (r *Restore) checkRemainsKey() ([]api.Obstacle, error) {
 	if len(r.unsaved()) == 0 {
 		return nil, nil
 	}
@@ -50,17 +50,17 @@ func (r *Restore) checkRemainsKey() ([]web.Obstacle, error) {
 	if key := r.keys.PublicKey(); key != "" {
 		another = "use the key at hand with --save-recipient " + key
 	}
-	return []web.Obstacle{obstacle(codeSaveUnreadable, "",
+	return []api.Obstacle{obstacle(codeSaveUnreadable, "",
 		fmt.Sprintf("the old database of %s would be encrypted to %s, and no identity at hand can read it back", planeNames(r.unsaved()), setting),
 		fmt.Sprintf("pass the private key with --identity FILE; if it is lost, %s; or wipe without a copy, with --no-save", another))}, nil
 }
 
 // LockedHeaders returns the age headers for which a keyring had no key, as the API has them.
-func LockedHeaders(keys *agekeys.Keyring) (headers []web.AgeHeader) {
+func LockedHeaders(keys *agekeys.Keyring) (headers []api.AgeHeader) {
 	for _, locked := range keys.Locked() {
-		var header web.AgeHeader
+		var header api.AgeHeader
 		for _, stanza := range locked {
-			header.Stanzas = append(header.Stanzas, web.AgeStanza{Type: stanza.Type, Args: stanza.Args, Body: hex.EncodeToString(stanza.Body)})
+			header.Stanzas = append(header.Stanzas, api.AgeStanza{Type: stanza.Type, Args: stanza.Args, Body: hex.EncodeToString(stanza.Body)})
 		}
 		headers = append(headers, header)
 	}

@@ -18,9 +18,9 @@ import (
 	"filippo.io/age/agessh"
 	"golang.org/x/crypto/ssh"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/backup"
 	"github.com/talos-provision/provision/provisioner/job/backup/agekeys"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // savedData decrypts the copy of cp-1's database.
@@ -43,7 +43,7 @@ func TestI12TheLastCopyIsNotSavedToALostKey(t *testing.T) {
 			s.loseQuorum()
 			atHand, err := age.GenerateX25519Identity()
 			must(t, err)
-			request := web.RestoreRequest{Snapshot: s.writeFile(snapshotOf("prod", "old")), Identities: web.Identities(atHand.String())}
+			request := api.RestoreRequest{Snapshot: s.writeFile(snapshotOf("prod", "old")), Identities: api.Identities(atHand.String())}
 			plan := s.plan(request)
 			if len(plan.Refusals) != 1 || plan.Refusals[0].Code != "save-unreadable" || plan.Digest != "" {
 				t.Fatalf("the plan is %+v", plan)
@@ -66,7 +66,7 @@ func TestI12AnotherRecipientNeedsItsKeyToo(t *testing.T) {
 		s.loseQuorum()
 		other, err := age.GenerateX25519Identity()
 		must(t, err)
-		if plan := s.plan(web.RestoreRequest{SaveRecipients: []string{other.Recipient().String()}}); len(plan.Refusals) != 1 || plan.Refusals[0].Code != "save-unreadable" {
+		if plan := s.plan(api.RestoreRequest{SaveRecipients: []string{other.Recipient().String()}}); len(plan.Refusals) != 1 || plan.Refusals[0].Code != "save-unreadable" {
 			t.Errorf("the plan is %+v", plan)
 		}
 	})
@@ -92,7 +92,7 @@ func TestI21NothingIsWipedIfTheCopyCannotBeReadBack(t *testing.T) {
 		s := newSite(t)
 		s.loseQuorum()
 		s.duringCopy = s.damageUploads
-		if err := s.restore(t.Context(), web.RestoreRequest{}); !errors.Is(err, backup.ErrStorage) || slices.Max(s.wipes()) > 0 || s.unfinished() {
+		if err := s.restore(t.Context(), api.RestoreRequest{}); !errors.Is(err, backup.ErrStorage) || slices.Max(s.wipes()) > 0 || s.unfinished() {
 			t.Errorf("%v, with the wipes %v", err, s.wipes())
 		}
 	})
@@ -116,14 +116,14 @@ func TestAnSSHKeyThatStaysWithTheCommandRestoresAndReadsBack(t *testing.T) {
 
 		var keys agekeys.Unlocker
 		must(t, keys.Add("id_ed25519", pem.EncodeToMemory(keyFile)))
-		for _, locked := range s.plan(web.RestoreRequest{}).Locked {
+		for _, locked := range s.plan(api.RestoreRequest{}).Locked {
 			stanza := locked.Stanzas[0]
 			body, err := hex.DecodeString(stanza.Body)
 			must(t, err)
 			_, err = keys.Unlock(agekeys.Header{{Type: stanza.Type, Args: stanza.Args, Body: body}})
 			must(t, err)
 		}
-		must(t, s.restore(t.Context(), web.RestoreRequest{Identities: web.Identities(keys.Shared())}))
+		must(t, s.restore(t.Context(), api.RestoreRequest{Identities: api.Identities(keys.Shared())}))
 		identity, err := agessh.NewEd25519Identity(private)
 		must(t, err)
 		if s.recovered != "for SSH" || s.savedData(identity) != "newer" {

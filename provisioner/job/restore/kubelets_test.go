@@ -10,10 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // kubeletTime is how long a kubelet needs to pass its health check.
@@ -49,7 +49,7 @@ func TestWorkersFollowTheRestoredAPIBeforeTheirPodsAreEvicted(t *testing.T) {
 			if s.backUpAs(s.clusterID, takenUnder("old", s.secrets)); rotated {
 				s.rotate(3, rotation.KubernetesCA)
 			}
-			must(t, s.restore(t.Context(), web.RestoreRequest{}))
+			must(t, s.restore(t.Context(), api.RestoreRequest{}))
 			if s.unfinished() || slices.Contains(s.repairs, "restart") != rotated {
 				t.Errorf("unfinished: %v, with the repairs %q", s.unfinished(), s.repairs)
 			}

@@ -16,6 +16,7 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/memo/dialonce"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/backup"
 	"github.com/talos-provision/provision/provisioner/job/backup/agekeys"
 	"github.com/talos-provision/provision/provisioner/job/live"
@@ -25,12 +26,11 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Options configure a Restore.
 type Options struct {
-	Request web.RestoreRequest
+	Request api.RestoreRequest
 	// By names the operator.
 	By string
 	// Backups is nil if the cluster has none.
@@ -77,15 +77,15 @@ func New(cluster *live.Cluster, o Options) (*Restore, error) {
 	r.connect = func(ctx context.Context) (kubernetesAPI, error) { return cluster.Kubernetes(ctx) }
 	if len(o.Request.SaveRecipients) > 0 {
 		if _, err := agekeys.ParseRecipients("--save-recipient", o.Request.SaveRecipients); err != nil {
-			return nil, web.Invalid(err, "")
+			return nil, api.Invalid(err, "")
 		}
 	}
 	nodes := cluster.Nodes()
 	if len(nodes) == 0 {
-		return nil, web.NotFound("the inventory has no cluster %s", cluster.Name)
+		return nil, api.NotFound("the inventory has no cluster %s", cluster.Name)
 	}
 	if err := cluster.CheckAccess(nodes...); err != nil {
-		return nil, web.Invalid(err, "")
+		return nil, api.Invalid(err, "")
 	}
 	return r, nil
 }
@@ -105,7 +105,7 @@ const (
 )
 
 // Plan verifies the snapshot and observes the control planes. It changes nothing.
-func (r *Restore) Plan(ctx context.Context) (plan web.RestorePlan, err error) {
+func (r *Restore) Plan(ctx context.Context) (plan api.RestorePlan, err error) {
 	ctx = dialonce.Remember(ctx)
 	r.planned, r.keys = false, backup.NewKeyring(r.cluster, string(r.Request.Identities))
 	if r.record, err = restore.Load(r.cluster.Registry(), r.Request.Cluster); err != nil {
@@ -120,7 +120,7 @@ func (r *Restore) Plan(ctx context.Context) (plan web.RestorePlan, err error) {
 	if r.planes, err = r.survey(ctx); err != nil {
 		return plan, err
 	}
-	plan = web.RestorePlan{Cluster: r.Request.Cluster, Continues: r.record.Run, Steps: []string{}}
+	plan = api.RestorePlan{Cluster: r.Request.Cluster, Continues: r.record.Run, Steps: []string{}}
 	refusals, err := r.refusals(ctx, r.planes)
 	if err != nil {
 		return plan, err
@@ -138,10 +138,10 @@ func (r *Restore) Plan(ctx context.Context) (plan web.RestorePlan, err error) {
 		unreadable = nil
 	}
 	plan.Snapshot, plan.Accepted, plan.Locked = snapshot, r.acceptedRisks(snapshot), LockedHeaders(r.keys)
-	plan.Refusals = append([]web.Obstacle{}, slices.Concat(unusable, refusals, unreadable)...)
+	plan.Refusals = append([]api.Obstacle{}, slices.Concat(unusable, refusals, unreadable)...)
 	digest := sha256.New()
 	for _, p := range r.planes {
-		shown := web.RestorePlane{Node: p.Node.Name, State: string(p.state)}
+		shown := api.RestorePlane{Node: p.Node.Name, State: string(p.state)}
 		var losses []preflight.Loss
 		if r.wipes(p) {
 			losses = preflight.Losses(p.Machine, preflight.Restore)
@@ -278,8 +278,8 @@ func (r *Restore) tell(state lifecycle.State, message string) error {
 	return r.cluster.Announce(r.event(state, message))
 }
 
-func obstacle[C ~string](code C, node, text, hint string) web.Obstacle {
-	o := web.Obstacle{Code: string(code), Text: text, Hint: hint}
+func obstacle[C ~string](code C, node, text, hint string) api.Obstacle {
+	o := api.Obstacle{Code: string(code), Text: text, Hint: hint}
 	if node != "" {
 		o.Nodes, o.Text = []string{node}, node+": "+text
 	}

@@ -13,12 +13,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/state/clusters"
 	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func (s *site) writeFile(content []byte) string {
@@ -38,8 +38,8 @@ func (s *site) unfinished() bool {
 	return record.Run != ""
 }
 
-func withFile(content []byte) func(*site, *web.RestoreRequest) {
-	return func(s *site, r *web.RestoreRequest) { r.Snapshot = s.writeFile(content) }
+func withFile(content []byte) func(*site, *api.RestoreRequest) {
+	return func(s *site, r *api.RestoreRequest) { r.Snapshot = s.writeFile(content) }
 }
 
 func TestI12ARefusedRestoreTouchesNothing(t *testing.T) {
@@ -48,27 +48,27 @@ func TestI12ARefusedRestoreTouchesNothing(t *testing.T) {
 	otherKey, err := age.GenerateX25519Identity()
 	must(t, err)
 	for name, tt := range map[string]struct {
-		prepare func(*site, *web.RestoreRequest)
+		prepare func(*site, *api.RestoreRequest)
 		code    string
 	}{
 		"a truncated snapshot": {withFile(whole[:len(whole)-1]), "snapshot-unusable"},
 		"a changed snapshot":   {withFile(append([]byte("B"), whole[1:]...)), "snapshot-unusable"},
 		"a text":               {withFile([]byte("hello")), "snapshot-unusable"},
 		"an empty file":        {withFile(nil), "snapshot-unusable"},
-		"another key":          {func(_ *site, r *web.RestoreRequest) { r.Identities = web.Identities(otherKey.String()) }, "snapshot-unusable"},
+		"another key":          {func(_ *site, r *api.RestoreRequest) { r.Identities = api.Identities(otherKey.String()) }, "snapshot-unusable"},
 		"another cluster's":    {withFile(snapshotOf("stage", "backed up")), "snapshot-foreign"},
-		"a quorum":             {func(s *site, _ *web.RestoreRequest) { s.controlPlanes[1].data = "newer" }, "quorum"},
-		"a silent member":      {func(s *site, _ *web.RestoreRequest) { s.controlPlanes[1].silent = true }, "unreachable"},
-		"a lost one answers":   {func(_ *site, r *web.RestoreRequest) { r.Lost = []string{"cp-2"} }, "alive"},
-		"hostPath data":        {func(s *site, _ *web.RestoreRequest) { s.controlPlanes[0].hostData = []string{"/var/lib/longhorn"} }, "volumes"},
-		"a hold": {func(s *site, _ *web.RestoreRequest) {
+		"a quorum":             {func(s *site, _ *api.RestoreRequest) { s.controlPlanes[1].data = "newer" }, "quorum"},
+		"a silent member":      {func(s *site, _ *api.RestoreRequest) { s.controlPlanes[1].silent = true }, "unreachable"},
+		"a lost one answers":   {func(_ *site, r *api.RestoreRequest) { r.Lost = []string{"cp-2"} }, "alive"},
+		"hostPath data":        {func(s *site, _ *api.RestoreRequest) { s.controlPlanes[0].hostData = []string{"/var/lib/longhorn"} }, "volumes"},
+		"a hold": {func(s *site, _ *api.RestoreRequest) {
 			must(s.t, machines.Hold(s.state, s.controlPlanes[1].Node, store.Hold{Reason: "new DIMM"}))
 		}, "held"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				s, request := newSite(t), web.RestoreRequest{}
+				s, request := newSite(t), api.RestoreRequest{}
 				s.loseQuorum()
 				tt.prepare(s, &request)
 				r := s.newRestore(request)
@@ -91,8 +91,8 @@ func TestAnUnknownSnapshotOrControlPlaneIsAnInvalidRequest(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
-		for _, request := range []web.RestoreRequest{{Snapshot: "etcd-none"}, {Lost: []string{"w-1"}}} {
-			if _, err := s.newRestore(request).Plan(t.Context()); !errors.Is(err, web.ErrInvalid) {
+		for _, request := range []api.RestoreRequest{{Snapshot: "etcd-none"}, {Lost: []string{"w-1"}}} {
+			if _, err := s.newRestore(request).Plan(t.Context()); !errors.Is(err, api.ErrInvalid) {
 				t.Errorf("%+v: %v", request, err)
 			}
 		}
@@ -119,14 +119,14 @@ func killAndContinue(t *testing.T, step int, downtime time.Duration) (killed boo
 	t.Helper()
 	s := newSite(t)
 	s.controlPlanes[2].off = true
-	killed = s.killAt(step, web.RestoreRequest{AcceptDataLoss: true})
+	killed = s.killAt(step, api.RestoreRequest{AcceptDataLoss: true})
 	if slices.Max(s.wipes()) > 0 && s.stale() == nil {
 		t.Errorf("after a kill at step %d, the machine with the old data may be powered on", step)
 	}
 	if time.Sleep(downtime); s.unfinished() {
-		must(t, s.restore(t.Context(), web.RestoreRequest{})) // the flag is stored
+		must(t, s.restore(t.Context(), api.RestoreRequest{})) // the flag is stored
 	} else if s.recoveries == 0 {
-		must(t, s.restore(t.Context(), web.RestoreRequest{AcceptDataLoss: true}))
+		must(t, s.restore(t.Context(), api.RestoreRequest{AcceptDataLoss: true}))
 	}
 	if diff := cmp.Diff([]string{"backed up", "backed up", "newer"}, s.allData()); diff != "" || s.recoveries != 1 || s.unfinished() {
 		t.Errorf("after a kill at step %d: %d recoveries, unfinished %t, data (-want +got):\n%s", step, s.recoveries, s.unfinished(), diff)
@@ -144,13 +144,13 @@ func TestAnUnfinishedRestoreKeepsItsSnapshot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
-		s.killAfterWipe(web.RestoreRequest{AcceptDataLoss: true})
+		s.killAfterWipe(api.RestoreRequest{AcceptDataLoss: true})
 		later := s.backUp("a later backup")
-		plan, err := s.newRestore(web.RestoreRequest{Snapshot: later}).Plan(t.Context())
+		plan, err := s.newRestore(api.RestoreRequest{Snapshot: later}).Plan(t.Context())
 		if err != nil || len(plan.Refusals) != 1 || plan.Refusals[0].Code != "restore-unfinished" {
 			t.Errorf("the plan for another snapshot is %+v, %v", plan, err)
 		}
-		if must(t, s.restore(t.Context(), web.RestoreRequest{})); s.recovered != "backed up" {
+		if must(t, s.restore(t.Context(), api.RestoreRequest{})); s.recovered != "backed up" {
 			t.Errorf("etcd was recovered from %q", s.recovered)
 		}
 	})
@@ -161,7 +161,7 @@ func TestAControlPlaneThatHasDataAfterItsWipeIsWipedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		s.controlPlanes[1].rejoins = true
-		must(t, s.restore(t.Context(), web.RestoreRequest{AcceptDataLoss: true}))
+		must(t, s.restore(t.Context(), api.RestoreRequest{AcceptDataLoss: true}))
 		if !slices.Equal(s.wipes(), []int{1, 2, 1}) || !slices.Equal(s.allData(), slices.Repeat([]string{"backed up"}, 3)) {
 			t.Errorf("wipes %v, data %q", s.wipes(), s.allData())
 		}
@@ -178,7 +178,7 @@ func TestI15NothingIsWipedIfTheClusterHasChangedSinceThePlan(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSite(t)
 			s.loseQuorum()
-			r := s.newRestore(web.RestoreRequest{})
+			r := s.newRestore(api.RestoreRequest{})
 			plan, err := r.Plan(t.Context())
 			if must(t, err); plan.Digest == "" {
 				t.Fatalf("the plan is refused: %+v", plan.Refusals)

@@ -3,15 +3,15 @@ package restore
 import (
 	"slices"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/approval"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // acceptedRisks lists the flags that are in effect, including those of an unfinished restore.
-func (r *Restore) acceptedRisks(snapshot web.RestoreSnapshot) (risks []web.RestoreRisk) {
+func (r *Restore) acceptedRisks(snapshot api.RestoreSnapshot) (risks []api.RestoreRisk) {
 	add := func(flag, text string, requested bool) {
-		risks = append(risks, web.RestoreRisk{Flag: "--" + flag, Text: text, Remembered: !requested})
+		risks = append(risks, api.RestoreRisk{Flag: "--" + flag, Text: text, Remembered: !requested})
 	}
 	if slices.Contains(r.record.Approved.Accepted, approval.DataLoss) {
 		text := "etcd is wiped even if it has a quorum"

@@ -20,12 +20,12 @@ import (
 	"golang.org/x/crypto/nacl/secretbox"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 	"github.com/talos-provision/provision/provisioner/state/clusters"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func newBundle(t *testing.T) *rotation.Bundle {
@@ -171,11 +171,11 @@ func (k kubeAPI) RestartPods(ctx context.Context, before time.Time, o kubernetes
 	return nil, k.repair(ctx, "restart")
 }
 
-func hasNote(plan web.RestorePlan, text string) bool {
+func hasNote(plan api.RestorePlan, text string) bool {
 	return strings.Contains(strings.Join(plan.Notes, "\n"), text)
 }
 
-func codesOf(plan web.RestorePlan) (codes string) {
+func codesOf(plan api.RestorePlan) (codes string) {
 	for _, o := range plan.Refusals {
 		codes += o.Code
 	}
@@ -188,7 +188,7 @@ func TestI22ASnapshotFromBeforeRotationsRestoresWithoutAState(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSiteWithBundle(t)
 			first := s.secrets
-			var request web.RestoreRequest
+			var request api.RestoreRequest
 			if s.backUpAs(s.clusterID, takenUnder("old", first)); asFile {
 				request.Snapshot = s.writeFile(takenUnder("old", first))
 			}
@@ -216,7 +216,7 @@ func TestALaterSnapshotNeedsNoRepair(t *testing.T) {
 		s := newSiteWithBundle(t)
 		s.rotateAll()
 		for _, name := range []string{s.backUpAs(s.clusterID, takenUnder("new", s.secrets)), s.writeFile(takenUnder("new", s.secrets))} {
-			if plan := s.plan(web.RestoreRequest{Snapshot: name}); plan.Digest == "" || hasNote(plan, "rotation") || !strings.HasPrefix(plan.Steps[len(plan.Steps)-1], "verify a write") {
+			if plan := s.plan(api.RestoreRequest{Snapshot: name}); plan.Digest == "" || hasNote(plan, "rotation") || !strings.HasPrefix(plan.Steps[len(plan.Steps)-1], "verify a write") {
 				t.Errorf("the plan for %s is %+v", name, plan)
 			}
 		}
@@ -234,8 +234,8 @@ func TestASnapshotFromDuringARotationLeavesNoOldCAToAggregatedAPIs(t *testing.T)
 			s.backUpAs(s.clusterID, takenUnder("during", old, s.secrets))
 			time.Sleep(time.Hour)
 			s.store(s.secrets.Next(time.Now()))
-			plan := s.plan(web.RestoreRequest{})
-			must(t, s.restore(t.Context(), web.RestoreRequest{}))
+			plan := s.plan(api.RestoreRequest{})
+			must(t, s.restore(t.Context(), api.RestoreRequest{}))
 			if !slices.Equal(s.repairs, []string{"reset"}) || !hasNote(plan, extensionCAs) {
 				t.Errorf("%s: the repairs are %q, after %q", secret, s.repairs, plan.Notes)
 			}
@@ -275,7 +275,7 @@ func TestI22ARotationMakesNoForeignSnapshotTheClusters(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSiteWithBundle(t)
-			request := web.RestoreRequest{Snapshot: tt.snapshot(s, takenUnder("old", s.secrets))}
+			request := api.RestoreRequest{Snapshot: tt.snapshot(s, takenUnder("old", s.secrets))}
 			tt.then(s)
 			if plan := s.plan(request); codesOf(plan) != tt.want || tt.want == "" && !hasNote(plan, "old Kubernetes CA") {
 				t.Errorf("%s: the plan is %+v", name, plan)
@@ -300,13 +300,13 @@ func TestI12ASnapshotThatNeedsADroppedKeyIsRefused(t *testing.T) {
 		undated := s.writeFile(takenUnder("", old, s.secrets))
 		want := map[string]string{earlier: dropped, s.writeFile(takenUnder("", old)): dropped, halfRewritten: dropped, rewritten: "", withDeleted: "", undated: ""}
 		for name := range want {
-			if plan := s.plan(web.RestoreRequest{Snapshot: name}); plan.Digest == "" {
+			if plan := s.plan(api.RestoreRequest{Snapshot: name}); plan.Digest == "" {
 				t.Errorf("with the key, the plan for %s is %+v", name, plan)
 			}
 		}
 		s.rotate(2, rotation.RetiredKeys)
 		for name, code := range want {
-			if plan := s.plan(web.RestoreRequest{Snapshot: name}); codesOf(plan) != code || hasNote(plan, "no longer has") != (name == undated) {
+			if plan := s.plan(api.RestoreRequest{Snapshot: name}); codesOf(plan) != code || hasNote(plan, "no longer has") != (name == undated) {
 				t.Errorf("the plan for %s is %+v, want %q", name, plan, code)
 			}
 		}
@@ -321,8 +321,8 @@ func TestARestoreWorksInEveryPassOfARotation(t *testing.T) {
 			old := s.secrets
 			s.backUpAs(s.clusterID, takenUnder("old", old))
 			s.rotate(passes, rotation.TalosCA, rotation.KubernetesCA, rotation.BootstrapToken, rotation.AggregatorCA, rotation.EncryptionKey)
-			plan := s.plan(web.RestoreRequest{})
-			must(t, s.restore(t.Context(), web.RestoreRequest{}))
+			plan := s.plan(api.RestoreRequest{})
+			must(t, s.restore(t.Context(), api.RestoreRequest{}))
 			want := []string{"delete " + tokenOf(old), "reset", "restart", "rewrite"}
 			if passes == 0 { // the old CA and key still issue, and workers may have the old token
 				want = nil
@@ -342,8 +342,8 @@ func TestI8TheOldTokenIsDeletedAfterAKillAtAnyStep(t *testing.T) {
 			old := s.secrets
 			s.backUpAs(s.clusterID, takenUnder("old", old))
 			s.rotate(3, rotation.BootstrapToken)
-			if killed = s.killAt(step, web.RestoreRequest{}); killed && (s.unfinished() || s.recovered == "") {
-				must(t, s.restore(t.Context(), web.RestoreRequest{}))
+			if killed = s.killAt(step, api.RestoreRequest{}); killed && (s.unfinished() || s.recovered == "") {
+				must(t, s.restore(t.Context(), api.RestoreRequest{}))
 			}
 			if !slices.Contains(s.repairs, "delete "+tokenOf(old)) {
 				t.Errorf("after a kill at step %d, the repairs are %q", step, s.repairs)
@@ -369,7 +369,7 @@ func TestI21ARepairThatIsNotDoneIsReported(t *testing.T) {
 			s.backUpAs(s.clusterID, takenUnder("old", s.secrets))
 			s.rotate(3, tt.secret)
 			s.apiErr, s.repairErr = tt.apiErr, tt.repairErr
-			err := s.restore(t.Context(), web.RestoreRequest{})
+			err := s.restore(t.Context(), api.RestoreRequest{})
 			told := slices.ContainsFunc(s.events, func(e store.Event) bool { return strings.Contains(e.Message+e.Error, "`kubectl ") })
 			if (err != nil) != tt.unfinished || s.unfinished() != tt.unfinished || !told {
 				t.Errorf("%s: %v, with the events %+v", name, err, s.events)

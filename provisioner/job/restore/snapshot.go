@@ -10,26 +10,26 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/backup"
 	"github.com/talos-provision/provision/provisioner/job/backup/unpack"
 	"github.com/talos-provision/provision/provisioner/talos/etcdsnapshot"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 const codeSnapshotAmbiguous, codeSnapshotKeyDropped = "snapshot-ambiguous", "snapshot-key-dropped"
 
 // verifySnapshot reads the whole snapshot, unless it has been restored already.
-func (r *Restore) verifySnapshot(ctx context.Context) (snapshot web.RestoreSnapshot, refusals []web.Obstacle, err error) {
+func (r *Restore) verifySnapshot(ctx context.Context) (snapshot api.RestoreSnapshot, refusals []api.Obstacle, err error) {
 	r.snapshotNotes = nil
-	stored := web.RestoreSnapshot{Location: r.record.Snapshot, Checksum: r.record.Approved.Target}
+	stored := api.RestoreSnapshot{Location: r.record.Snapshot, Checksum: r.record.Approved.Target}
 	if r.recovered() && cmp.Or(r.Request.Snapshot, stored.Location) == stored.Location {
 		return stored, nil, nil
 	}
 	if snapshot, err = r.findSnapshot(ctx, cmp.Or(r.Request.Snapshot, stored.Location)); err != nil {
 		return snapshot, nil, err
 	}
-	refuse := func(code string, reason error, hint string) (web.RestoreSnapshot, []web.Obstacle, error) {
-		return snapshot, []web.Obstacle{obstacle(code, "", fmt.Sprintf("%s: %v", filepath.Base(snapshot.Location), reason), hint)}, ctx.Err()
+	refuse := func(code string, reason error, hint string) (api.RestoreSnapshot, []api.Obstacle, error) {
+		return snapshot, []api.Obstacle{obstacle(code, "", fmt.Sprintf("%s: %v", filepath.Base(snapshot.Location), reason), hint)}, ctx.Err()
 	}
 	another := fmt.Sprintf("choose another from %s with --snapshot NAME", advice.BackupList.Of(r.Request.Cluster).Inline())
 	contents, err := r.inspectSnapshot(ctx, snapshot.Location)
@@ -84,7 +84,7 @@ func (r *Restore) offerSurvivor(ctx context.Context) string {
 }
 
 // noteAlarms says if the chosen snapshot was taken under an alarm, or if the default passes over a newer one that was.
-func (r *Restore) noteAlarms(ctx context.Context, chosen web.RestoreSnapshot) {
+func (r *Restore) noteAlarms(ctx context.Context, chosen api.RestoreSnapshot) {
 	if r.Backups == nil {
 		return
 	}
@@ -105,7 +105,7 @@ func (r *Restore) noteAlarms(ctx context.Context, chosen web.RestoreSnapshot) {
 
 // checkNewerSnapshots refuses a default that is stale, because another state backs the cluster up under another ID. Only the
 // Kubernetes CA tells those snapshots from another site's.
-func (r *Restore) checkNewerSnapshots(ctx context.Context, chosen web.RestoreSnapshot) ([]web.Obstacle, error) {
+func (r *Restore) checkNewerSnapshots(ctx context.Context, chosen api.RestoreSnapshot) ([]api.Obstacle, error) {
 	newer, err := r.Backups.NewerUnknown(ctx, chosen.Taken)
 	if err != nil {
 		return nil, err
@@ -119,10 +119,10 @@ func (r *Restore) checkNewerSnapshots(ctx context.Context, chosen web.RestoreSna
 		case err == nil && s.OtherMachines:
 			text := fmt.Sprintf("%s is newer than %s, but was taken on other control planes", s.Name, filepath.Base(chosen.Location))
 			hint := fmt.Sprintf("if those were a restore drill's, pass --snapshot %s; if you have replaced them, pass --snapshot %s", filepath.Base(chosen.Location), s.Name)
-			return []web.Obstacle{obstacle(codeSnapshotAmbiguous, "", text, hint)}, nil
+			return []api.Obstacle{obstacle(codeSnapshotAmbiguous, "", text, hint)}, nil
 		case err == nil:
 			text := fmt.Sprintf("%s is newer than %s, and also has this cluster's Kubernetes CA", s.Name, filepath.Base(chosen.Location))
-			return []web.Obstacle{obstacle(codeSnapshotAmbiguous, "", text, "choose one, such as with --snapshot "+s.Name)}, nil
+			return []api.Obstacle{obstacle(codeSnapshotAmbiguous, "", text, "choose one, such as with --snapshot "+s.Name)}, nil
 		case !errors.Is(err, backup.ErrForeign):
 			r.snapshotNotes = append(r.snapshotNotes, fmt.Sprintf("%s is newer and may be this cluster's, but cannot be checked: %v", s.Name, err))
 		}
@@ -139,17 +139,17 @@ func (r *Restore) inspectSnapshot(ctx context.Context, location string) (etcdsna
 	return r.reader().Read(ctx, location, etcdsnapshot.Discard)
 }
 
-func (r *Restore) findSnapshot(ctx context.Context, name string) (web.RestoreSnapshot, error) {
+func (r *Restore) findSnapshot(ctx context.Context, name string) (api.RestoreSnapshot, error) {
 	found, err := r.reader().Find(ctx, name)
 	switch {
 	case err == nil:
-		return web.RestoreSnapshot{Location: found.Location, Taken: found.Taken}, nil
+		return api.RestoreSnapshot{Location: found.Location, Taken: found.Taken}, nil
 	case errors.Is(err, backup.ErrNotFound):
 		hint := fmt.Sprintf("specify a file, or a backup from %s, with --snapshot", advice.BackupList.Of(r.Request.Cluster).Inline())
 		if name == "" {
 			hint = cmp.Or(r.offerSurvivor(ctx), hint)
 		}
-		return web.RestoreSnapshot{}, web.Invalid(err, hint)
+		return api.RestoreSnapshot{}, api.Invalid(err, hint)
 	}
-	return web.RestoreSnapshot{}, err
+	return api.RestoreSnapshot{}, err
 }

@@ -15,8 +15,8 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/backup"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // backUpAs stores a snapshot as another state does, which knows its cluster prod by another ID.
@@ -41,12 +41,12 @@ func TestI22AStaleDefaultIsRefusedIfAnotherStateHasNewerBackups(t *testing.T) {
 		s.loseQuorum()
 		s.backUpAs(anotherID, snapshotOf("prod", "the daemon's"))
 		s.backUpAs("aaaaaaaaaaaaaaaa", snapshotOf("another site", "theirs"))
-		plan, err := s.newRestore(web.RestoreRequest{}).Plan(t.Context())
+		plan, err := s.newRestore(api.RestoreRequest{}).Plan(t.Context())
 		if err != nil || len(plan.Refusals) != 1 || plan.Refusals[0].Code != "snapshot-ambiguous" {
 			t.Fatalf("the plan is %+v, %v", plan, err)
 		}
 		_, hinted, _ := strings.Cut(plan.Refusals[0].Hint, "--snapshot ")
-		must(t, s.restore(t.Context(), web.RestoreRequest{Snapshot: hinted}))
+		must(t, s.restore(t.Context(), api.RestoreRequest{Snapshot: hinted}))
 		if s.recovered != "the daemon's" {
 			t.Errorf("the hint has restored %q", s.recovered)
 		}
@@ -74,7 +74,7 @@ func TestI22TheDefaultSnapshotAmongThoseOfOtherStates(t *testing.T) {
 				if tt.stateLost {
 					s.clusterID = "aaaaaaaaaaaaaaaa"
 				}
-				plan, err := s.newRestore(web.RestoreRequest{}).Plan(t.Context())
+				plan, err := s.newRestore(api.RestoreRequest{}).Plan(t.Context())
 				noted := slices.ContainsFunc(plan.Notes, func(note string) bool { return strings.Contains(note, newer) })
 				if err != nil || len(plan.Refusals) > 0 || (filepath.Base(plan.Snapshot.Location) == newer) != tt.chosen || noted != tt.noted {
 					t.Errorf("the plan is %+v, %v", plan, err)
@@ -97,7 +97,7 @@ func TestASurvivorIsOfferedOnlyIfItIsAheadOfTheBackups(t *testing.T) {
 			if s.controlPlanes[0].raftIndex = tt.raftIndex; !tt.quorum {
 				s.loseQuorum()
 			}
-			plan := s.plan(web.RestoreRequest{AcceptDataLoss: true})
+			plan := s.plan(api.RestoreRequest{AcceptDataLoss: true})
 			if offered := strings.Contains(strings.Join(plan.Notes, ""), "take prod --without-quorum"); offered != tt.offered || plan.Digest == "" {
 				t.Errorf("%s: the plan is %+v", name, plan)
 			}
@@ -112,7 +112,7 @@ func TestASurvivorIsOfferedIfThereIsNoBackup(t *testing.T) {
 		s.loseQuorum()
 		s.controlPlanes[0].raftIndex = 1
 		must(t, os.RemoveAll(s.backups.Location()))
-		if _, err := s.newRestore(web.RestoreRequest{}).Plan(t.Context()); err == nil || !strings.Contains(err.Error(), "take prod --without-quorum") {
+		if _, err := s.newRestore(api.RestoreRequest{}).Plan(t.Context()); err == nil || !strings.Contains(err.Error(), "take prod --without-quorum") {
 			t.Error(err)
 		}
 	})
@@ -123,7 +123,7 @@ func TestI22TheDataOfAStaleMemberIsNotOffered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := withStaleMembers(t)
 		s.controlPlanes[0].off, s.controlPlanes[1].off, s.controlPlanes[1].raftIndex = true, false, 900
-		if plan := s.plan(web.RestoreRequest{}); plan.Digest == "" || strings.Contains(strings.Join(plan.Notes, ""), "--without-quorum") {
+		if plan := s.plan(api.RestoreRequest{}); plan.Digest == "" || strings.Contains(strings.Join(plan.Notes, ""), "--without-quorum") {
 			t.Errorf("the plan is %+v", plan)
 		}
 	})
@@ -144,14 +144,14 @@ func TestI8ARestoreOfADatabaseWithoutAChecksumContinuesWithoutItsFlag(t *testing
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		s.loseQuorum()
-		if plan := s.plan(web.RestoreRequest{Snapshot: file}); len(plan.Refusals) != 1 || !strings.Contains(plan.Refusals[0].Text, "--skip-hash-check") {
+		if plan := s.plan(api.RestoreRequest{Snapshot: file}); len(plan.Refusals) != 1 || !strings.Contains(plan.Refusals[0].Text, "--skip-hash-check") {
 			t.Fatalf("the plan is %+v", plan)
 		}
-		s.killAfterWipe(web.RestoreRequest{Snapshot: file, SkipHashCheck: true})
-		if risks := s.plan(web.RestoreRequest{}).Accepted; len(risks) != 1 || risks[0].Flag != "--skip-hash-check" || !risks[0].Remembered {
+		s.killAfterWipe(api.RestoreRequest{Snapshot: file, SkipHashCheck: true})
+		if risks := s.plan(api.RestoreRequest{}).Accepted; len(risks) != 1 || risks[0].Flag != "--skip-hash-check" || !risks[0].Remembered {
 			t.Errorf("the risks are %+v", risks)
 		}
-		must(t, s.restore(t.Context(), web.RestoreRequest{}))
+		must(t, s.restore(t.Context(), api.RestoreRequest{}))
 		if sum := sha256.Sum256(content); !bytes.Equal(s.controlPlanes[0].uploaded, slices.Concat(content, sum[:])) {
 			t.Error("Talos did not get the database with its checksum")
 		}

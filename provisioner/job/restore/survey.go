@@ -8,15 +8,14 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// planeState is what a control plane is to a restore. The values are those of web.RestorePlane.
+// planeState is what a control plane is to a restore. The values are those of api.RestorePlane.
 type planeState string
 
 const (
@@ -122,7 +121,7 @@ func (r *Restore) hasLeader(ctx context.Context, m *observation.Machine) bool {
 const splitHint = "with its old data it could form a second cluster: power it off; or, if it will not come back, run `%s`"
 
 // refusals returns all reasons against the next steps.
-func (r *Restore) refusals(ctx context.Context, planes []plane) (all []web.Obstacle, err error) {
+func (r *Restore) refusals(ctx context.Context, planes []plane) (all []api.Obstacle, err error) {
 	for _, p := range planes {
 		all = append(all, r.refusalsOf(p)...)
 	}
@@ -136,7 +135,7 @@ func (r *Restore) refusals(ctx context.Context, planes []plane) (all []web.Obsta
 	}
 	for _, name := range r.Request.Lost {
 		if name != strange && !slices.ContainsFunc(planes, func(p plane) bool { return p.Node.Name == name }) {
-			return nil, web.Invalid(fmt.Errorf("--lost %s: the control planes of %s are %s", name, r.Request.Cluster, planeNames(planes)), "")
+			return nil, api.Invalid(fmt.Errorf("--lost %s: the control planes of %s are %s", name, r.Request.Cluster, planeNames(planes)), "")
 		}
 	}
 	if !slices.ContainsFunc(planes, plane.takesPart) {
@@ -162,25 +161,25 @@ func (r *Restore) commandWithLost(name string) string {
 	request.AcceptDataLoss = false
 	request.NoSave = false
 	request.WipeVolumes = ""
-	return commandline.OfRestore(request)
+	return api.RestoreCommand(request)
 }
 
 func (r *Restore) startOver() string {
 	return fmt.Sprintf("start over after %s", advice.Restore.Of(r.Request.Cluster).With("--abandon").Inline())
 }
 
-func (r *Restore) refusalsOf(p plane) (all []web.Obstacle) {
+func (r *Restore) refusalsOf(p plane) (all []api.Obstacle) {
 	name, action := p.Node.Name, preflight.Adopt
 	switch {
 	case p.state == planeUnreachable && p.RunsConfig():
-		return []web.Obstacle{obstacle(preflight.CodeWrongCluster, name, fmt.Sprintf("Talos at %s cannot be verified as this node: %v", p.Host, cmp.Or(p.Running.Err, errors.New(cmp.Or(p.Conflict, "it reports no known identity")))),
+		return []api.Obstacle{obstacle(preflight.CodeWrongCluster, name, fmt.Sprintf("Talos at %s cannot be verified as this node: %v", p.Host, cmp.Or(p.Running.Err, errors.New(cmp.Or(p.Conflict, "it reports no known identity")))),
 			"fix its address or identity in the inventory, or the talosconfig of its cluster")}
 	case p.state == planeUnreachable:
-		return []web.Obstacle{obstacle(preflight.CodeUnreachable, name, "it does not respond, and is not known to be powered off", fmt.Sprintf(splitHint, r.commandWithLost(name)))}
+		return []api.Obstacle{obstacle(preflight.CodeUnreachable, name, "it does not respond, and is not known to be powered off", fmt.Sprintf(splitHint, r.commandWithLost(name)))}
 	case p.System != observation.Configured:
 		return nil
 	case slices.Contains(r.Request.Lost, name):
-		return []web.Obstacle{obstacle(preflight.CodeAlive, name, "it is not lost: its Talos API responds at "+p.Host, "remove it from --lost")}
+		return []api.Obstacle{obstacle(preflight.CodeAlive, name, "it is not lost: its Talos API responds at "+p.Host, "remove it from --lost")}
 	case r.wipes(p):
 		action = preflight.Restore
 	case p.state == planeHasData: // it keeps that data

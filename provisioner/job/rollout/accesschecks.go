@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -14,8 +15,8 @@ import (
 var firstStrict = release.Version{Major: 1, Minor: 12, Patch: 4}
 
 // accessFindings reports the faults of the talosconfigs. Many nodes share a talosconfig, so each is reported once.
-func (p planner) accessFindings(plan Plan) []Finding {
-	var found []Finding
+func (p planner) accessFindings(plan Plan) []finding.Finding {
+	var found []finding.Finding
 	checked := map[*talos.Access]bool{}
 	for _, m := range p.Machines {
 		if m.Access == nil || checked[m.Access] {
@@ -25,9 +26,9 @@ func (p planner) accessFindings(plan Plan) []Finding {
 		for _, fault := range m.Access.Faults(time.Now()) {
 			switch {
 			case !errors.Is(fault, talos.ErrNoClientAuth):
-				found = append(found, Find(CodeAccessExpires, "", "%v", fault))
+				found = append(found, finding.Find(finding.CodeAccessExpires, "", "%v", fault))
 			case slices.ContainsFunc(plan.Nodes, func(n PlanNode) bool { return n.machine.Access == m.Access && becomesStrict(n) }):
-				found = append(found, Find(CodeNoClientAuth, "", "%v", fault))
+				found = append(found, finding.Find(finding.CodeNoClientAuth, "", "%v", fault))
 			}
 		}
 	}

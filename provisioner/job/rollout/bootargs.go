@@ -4,11 +4,12 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/inventory/commandline"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/machines/boots"
 )
 
 // checkFatalArgs checks that the node can boot what the installer writes, and keeps its data then.
-func checkFatalArgs(_ planner, m Machine, n *PlanNode) []Finding {
+func checkFatalArgs(_ planner, m Machine, n *PlanNode) []finding.Finding {
 	if len(n.Stops) == 0 {
 		return nil
 	}
@@ -18,21 +19,21 @@ func checkFatalArgs(_ planner, m Machine, n *PlanNode) []Finding {
 		args = slices.Concat(args, content.Customization.ExtraKernelArgs)
 	}
 	if fatal := commandline.DescribeFatal(args); fatal != "" {
-		return []Finding{Find(CodeKernelArgsFatal, m.Name, "it would boot with %s", fatal)}
+		return []finding.Finding{finding.Find(finding.CodeKernelArgsFatal, m.Name, "it would boot with %s", fatal)}
 	}
 
 	return nil
 }
 
 // noteNetworkBoot explains why a node gets an installer although it may run the target.
-func noteNetworkBoot(_ planner, m Machine, _ *PlanNode) []Finding {
+func noteNetworkBoot(_ planner, m Machine, _ *PlanNode) []finding.Finding {
 	if !boots.RunsFromNetwork(m.Running) {
 		return nil
 	}
 
-	return []Finding{Find(CodeRunsFromNetwork, m.Name, "%s", boots.NotFromDisk)}
+	return []finding.Finding{finding.Find(finding.CodeRunsFromNetwork, m.Name, "%s", boots.NotFromDisk)}
 }
 
 func (n PlanNode) runsFromNetwork() bool {
-	return slices.ContainsFunc(n.Findings, func(f Finding) bool { return f.Code == CodeRunsFromNetwork })
+	return slices.ContainsFunc(n.Findings, func(f finding.Finding) bool { return f.Code == finding.CodeRunsFromNetwork })
 }

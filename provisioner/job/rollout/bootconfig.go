@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 // checkBootConfigs judges the config that each node will boot with by the rules of each of its stops. No gate could do
@@ -29,8 +30,8 @@ func (r *Runner) checkBootConfigs(ctx context.Context, plan *Plan) {
 			ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 			defer cancel()
 			for _, f := range checkBootConfig(ctx, r.o.Talos, *n) {
-				if f.Blocks != ScopeNote {
-					f.Blocks = ScopeRun // the other nodes have the same patches, and the cluster must not stay half upgraded
+				if f.Blocks != finding.ScopeNote {
+					f.Blocks = finding.ScopeRun // the other nodes have the same patches, and the cluster must not stay half upgraded
 				}
 				n.Findings = append(n.Findings, f)
 			}
@@ -41,10 +42,10 @@ func (r *Runner) checkBootConfigs(ctx context.Context, plan *Plan) {
 }
 
 // checkBootConfig reports each fault once, with the first stop that has it.
-func checkBootConfig(ctx context.Context, reader Talos, n PlanNode) []Finding {
+func checkBootConfig(ctx context.Context, reader Talos, n PlanNode) []finding.Finding {
 	stored, err := reader.BootConfig(ctx, n.Host)
 	if err != nil {
-		return []Finding{Find(CodeDetailsUnknown, n.Node, "its machine config cannot be checked for the new Talos: %v", err)}
+		return []finding.Finding{finding.Find(finding.CodeDetailsUnknown, n.Node, "its machine config cannot be checked for the new Talos: %v", err)}
 	}
 	if found := checkDowngradedConfig(stored, n); found != nil {
 		return found
@@ -63,9 +64,9 @@ func checkBootConfig(ctx context.Context, reader Talos, n PlanNode) []Finding {
 		return slices.Concat(noteNewWarnings(stored, n), noteNTS(reader, stored, n))
 	}
 	node, wanted := reader.WantedConfig(n.Host)
-	findings := make([]Finding, 0, len(faults))
+	findings := make([]finding.Finding, 0, len(faults))
 	for _, f := range faults {
-		finding := Find(CodeConfigRefused, n.Node, "its machine config %s", f.text)
+		finding := finding.Find(finding.CodeConfigRefused, n.Node, "its machine config %s", f.text)
 		finding.Hint = f.remedy(node, wanted, reader.InventoryFolder(), n.Version)
 		findings = append(findings, finding)
 	}

@@ -9,10 +9,11 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 // noteNewWarnings reports the settings that the last stop of an upgrade ignores, and the node's Talos does not.
-func noteNewWarnings(stored machineconfig.Config, n PlanNode) (notes []Finding) {
+func noteNewWarnings(stored machineconfig.Config, n PlanNode) (notes []finding.Finding) {
 	warningsWith := func(v release.Version) inventory.Findings {
 		findings := stored.Check(inventory.Node{Name: n.Node, TalosVersion: v.String()})
 
@@ -31,7 +32,7 @@ func noteNewWarnings(stored machineconfig.Config, n PlanNode) (notes []Finding) 
 			continue
 		}
 
-		note := Find(CodeConfigWarning, n.Node, "its machine config %s", predicateOf(f, inventory.Node{Name: n.Node}))
+		note := finding.Find(finding.CodeConfigWarning, n.Node, "its machine config %s", predicateOf(f, inventory.Node{Name: n.Node}))
 		note.Hint = f.Hint
 		notes = append(notes, note)
 	}
@@ -43,7 +44,7 @@ func noteNewWarnings(stored machineconfig.Config, n PlanNode) (notes []Finding) 
 var firstWithNTS = release.Version{Major: 1, Minor: 14}
 
 // noteNTS is a note, because only the node could try the port.
-func noteNTS(reader Talos, stored machineconfig.Config, n PlanNode) []Finding {
+func noteNTS(reader Talos, stored machineconfig.Config, n PlanNode) []finding.Finding {
 	crosses := n.Version.CompareMinor(firstWithNTS) < 0 && n.Stops[len(n.Stops)-1].CompareMinor(firstWithNTS) >= 0
 	hasDefault := slices.Equal(n.machine.Details.TimeServers, []string{constants.DefaultNTPServer})
 
@@ -56,8 +57,8 @@ func noteNTS(reader Talos, stored machineconfig.Config, n PlanNode) []Finding {
 	node, _ := reader.WantedConfig(n.Host)
 	setting := advice.NameTimeSetting(!node.GeneratesNetwork())
 
-	note := Find(CodeConfigWarning, n.Node, text, constants.DefaultNTPServer)
+	note := finding.Find(finding.CodeConfigWarning, n.Node, text, constants.DefaultNTPServer)
 	note.Hint = "if your network blocks that, set " + setting + " to another server, and apply that before the upgrade"
 
-	return []Finding{note}
+	return []finding.Finding{note}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
@@ -14,7 +15,7 @@ import (
 // The methods in this file are for a Change of another package, and for a Way that brings a loop of its own.
 
 // Fitness returns the reasons not to touch any node of a cluster now, whatever is upgraded.
-func (r *Runner) Fitness(s Survey) []Finding {
+func (r *Runner) Fitness(s Survey) []finding.Finding {
 	p := planner{Options: r.o, Survey: s}
 	found := p.addressFindings()
 	for _, m := range s.Machines {
@@ -25,7 +26,7 @@ func (r *Runner) Fitness(s Survey) []Finding {
 		found = append(found, checkConvergence(p, m, &PlanNode{Stops: []release.Version{r.o.Target}})...)
 	}
 	if s.KubernetesErr != nil {
-		found = append(found, Find(CodeKubernetesAPI, "", "the Kubernetes API does not respond: %v", s.KubernetesErr))
+		found = append(found, finding.Find(finding.CodeKubernetesAPI, "", "the Kubernetes API does not respond: %v", s.KubernetesErr))
 	}
 	if len(s.controlPlanes()) == 0 {
 		found = append(found, EtcdFindings(nil, s.Etcd, r.o.MaxRaftLag)...)
@@ -48,7 +49,7 @@ func (r *Runner) Begin(ctx context.Context, first Record) error {
 // NewRecord returns the first record of a node in this run.
 func (r *Runner) NewRecord(m Machine) Record {
 	record := Record{
-		Cluster: r.o.Cluster, Node: m.Name, Run: r.runID(), Host: m.Host, Role: m.Running.Role, State: Pending, Since: time.Now().UTC(),
+		Cluster: r.o.Cluster, Node: m.Name, Run: r.runID(), Host: m.Host, Role: m.Running.Role, State: lifecycle.Pending, Since: time.Now().UTC(),
 		Target: r.o.Target, Schematic: m.Running.Schematic, BootID: m.Running.BootID, UUID: m.Running.Facts.UUID,
 		Inherited: ailments(m.Running),
 	}
@@ -80,7 +81,7 @@ func (r *Runner) Ended(ctx context.Context, records []Record) error {
 		return r.interrupted(err)
 	}
 	for _, n := range records {
-		if n.State == Failed {
+		if n.State == lifecycle.Failed {
 			return fmt.Errorf("cluster %s: %w: %s: %s: %s", r.o.Cluster, ErrFailed, n.Node, n.Message, n.Error)
 		}
 	}

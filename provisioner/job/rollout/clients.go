@@ -10,7 +10,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -67,7 +66,7 @@ type Kubernetes interface {
 	// Version returns the version of the API server, such as v1.36.3.
 	Version(ctx context.Context) (string, error)
 	// Nodes returns all Node objects.
-	Nodes(ctx context.Context) ([]guard.KubernetesNode, error)
+	Nodes(ctx context.Context) ([]workloads.KubernetesNode, error)
 	// CheckDrains returns the pods of each node that cannot be evicted now, with the reason: a PodDisruptionBudget
 	// forbids it, or the pod has no controller. unevictable has those of them for which a drain is refused.
 	CheckDrains(ctx context.Context) (all, unevictable map[string][]string, err error)
@@ -76,7 +75,7 @@ type Kubernetes interface {
 	Cordon(ctx context.Context, node, run, reason string) (ours bool, err error)
 	// Drain evicts the pods of a node, as the budgets allow.
 	Drain(ctx context.Context, node string, timeout time.Duration, progress func(string)) error
-	// Attached returns the volumes that a drained node still has to detach. It returns guard.ErrVolumesHidden if the
+	// Attached returns the volumes that a drained node still has to detach. It returns workloads.ErrVolumesHidden if the
 	// kubeconfig does not allow us to see them.
 	Attached(ctx context.Context, node string) ([]string, error)
 	// Uncordon removes our mark and the cordon. It changes nothing on a node without our mark.
@@ -109,7 +108,7 @@ type BMC interface {
 // Locker prevents two upgrades of one cluster. A lock ends with the process that holds it, or soon after, also
 // if the process is killed.
 type Locker interface {
-	// Lock returns a function that releases the lock, or a guard.ErrLocked that names the holder.
+	// Lock returns a function that releases the lock, or a workloads.ErrLocked that names the holder.
 	Lock(ctx context.Context, cluster, holder string) (release func(context.Context) error, err error)
 }
 

@@ -7,7 +7,8 @@ import (
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/talos/versions"
@@ -56,8 +57,8 @@ type Member struct {
 }
 
 // HeldFinding says why a member with Held is left alone.
-func (m Member) HeldFinding() Finding {
-	f := Find(CodeHeld, m.Name, "%s", m.Held)
+func (m Member) HeldFinding() finding.Finding {
+	f := finding.Find(finding.CodeHeld, m.Name, "%s", m.Held)
 	f.Hint = cmp.Or(m.HeldHint, f.Hint)
 	return f
 }
@@ -69,7 +70,7 @@ type Machine struct {
 	Details    talos.Details
 	DetailsErr error
 	// Kubernetes is its Node object, or nil if there is none.
-	Kubernetes *guard.KubernetesNode
+	Kubernetes *workloads.KubernetesNode
 	// Budgets are the pods of the node that cannot be evicted now, with the reasons. Unevictable are those of them that
 	// neither a cordon nor waiting will set free, such as pods without a controller.
 	Budgets, Unevictable []string
@@ -104,7 +105,7 @@ type Survey struct {
 	Kubernetes    string
 	KubernetesErr error
 	// Strangers are Node objects that belong to none of the machines.
-	Strangers []guard.KubernetesNode
+	Strangers []workloads.KubernetesNode
 
 	// firstRole must finish a change of the cluster's secrets before the other role begins. It is empty for other changes.
 	firstRole string

@@ -11,11 +11,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // compare is the daemon's comparison with Talos v1.13.9. It fails the test for a warning about the state.
@@ -24,7 +24,7 @@ func (r *rack) compare() rollout.Plan {
 	var log bytes.Buffer
 	o := r.clusterOptions(rollout.Options{})
 	// Without a factory, the releases are those in the program.
-	o.Request, o.Log = web.UpgradeRequest{Cluster: "prod", To: "v1.13.9"}, slog.New(slog.NewTextHandler(&log, nil))
+	o.Request, o.Log = api.UpgradeRequest{Cluster: "prod", To: "v1.13.9"}, slog.New(slog.NewTextHandler(&log, nil))
 	u, err := cluster.New(r.t.Context(), o)
 	if err != nil {
 		r.t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
 
 	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/talos/versions"
@@ -43,17 +44,17 @@ func RunsKubernetes(target release.Version, kubernetes string) error {
 }
 
 // incompatibilities are the refusals that an unknown Talos version causes, because the library has no table for it.
-var incompatibilities = []Code{CodeIncompatible, CodePathUnknown, CodeTalosUnsupported}
+var incompatibilities = []finding.Code{finding.CodeIncompatible, finding.CodePathUnknown, finding.CodeTalosUnsupported}
 
 // pathAdvice are further findings about the way to a target. They do not help while the version itself is unsupported.
-var pathAdvice = []Code{
-	CodePath, CodePatchFirst, CodeReleasesBuiltIn, CodeReleasesKept, CodeKubernetes, CodeKubernetesUnsure, CodeKubernetesPath, CodeEtcdImage, CodeEtcdDowngrade,
+var pathAdvice = []finding.Code{
+	finding.CodePath, finding.CodePatchFirst, finding.CodeReleasesBuiltIn, finding.CodeReleasesKept, finding.CodeKubernetes, finding.CodeKubernetesUnsure, finding.CodeKubernetesPath, finding.CodeEtcdImage, finding.CodeEtcdDowngrade,
 }
 
 // explainUnknownTalos replaces the findings that follow from a Talos version that is too new with their cause.
 func (p *Plan) explainUnknownTalos() {
-	incompatible := func(f Finding) bool { return slices.Contains(incompatibilities, f.Code) }
-	misleads := func(f Finding) bool { return incompatible(f) || slices.Contains(pathAdvice, f.Code) }
+	incompatible := func(f finding.Finding) bool { return slices.Contains(incompatibilities, f.Code) }
+	misleads := func(f finding.Finding) bool { return incompatible(f) || slices.Contains(pathAdvice, f.Code) }
 	for i := range p.Nodes {
 		n := &p.Nodes[i]
 		if !slices.ContainsFunc(n.Findings, incompatible) {
@@ -66,7 +67,7 @@ func (p *Plan) explainUnknownTalos() {
 		if v.JudgeAsTalos() != release.TooNew {
 			continue
 		}
-		cause := Find(CodeTalosTooNew, n.Node, "Talos %s is too new: this version of provision allows Talos up to 1.%d", v, release.NewestTalos().Minor+1)
+		cause := finding.Find(finding.CodeTalosTooNew, n.Node, "Talos %s is too new: this version of provision allows Talos up to 1.%d", v, release.NewestTalos().Minor+1)
 		if p.Software.kind().Version == kinds.TalosVersion {
 			cause.Hint = fmt.Sprintf("set talosVersion, or --to, to Talos 1.%d or older", release.NewestTalos().Minor+1)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 func TestATalosVersionNewerThanTheBuildIsTheOnlyReason(t *testing.T) {
@@ -44,7 +45,7 @@ func TestATalosVersionNewerThanTheBuildIsTheOnlyReason(t *testing.T) {
 					t.Errorf("%s to %s is blocked by %v: %v", tt.runs, tt.target, plan.Blocked(), err)
 				}
 				for _, f := range plan.All() {
-					if f.Code != rollout.CodeTalosTooNew {
+					if f.Code != finding.CodeTalosTooNew {
 						t.Errorf("%s to %s: %s", tt.runs, tt.target, f)
 					}
 				}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -34,7 +36,7 @@ var firstWithUKICmdline = release.Version{Major: 1, Minor: 12}
 
 // checkImageArgs refuses kernel arguments that would never arrive. The installer writes a command line of its own for GRUB,
 // unless grubUseUKICmdline is set (Talos v1.13.9, bootloader/grub/install.go).
-func checkImageArgs(p planner, m Machine, n *PlanNode) []Finding {
+func checkImageArgs(p planner, m Machine, n *PlanNode) []finding.Finding {
 	d := m.Details
 	bootsUKI := d.BootedWithUKI || d.SecureBoot || d.BootedEntry != "" || d.DefaultEntry != ""
 	if len(n.Stops) == 0 || m.DetailsErr != nil || bootsUKI || d.GrubUseUKICmdline {
@@ -44,11 +46,11 @@ func checkImageArgs(p planner, m Machine, n *PlanNode) []Finding {
 	if len(ignored) == 0 {
 		return nil
 	}
-	f := Find(CodeKernelArgsIgnored, m.Name, "it boots with GRUB, which would ignore these kernel arguments of its schematic: %s", strings.Join(ignored, " "))
+	f := finding.Find(finding.CodeKernelArgsIgnored, m.Name, "it boots with GRUB, which would ignore these kernel arguments of its schematic: %s", strings.Join(ignored, " "))
 	if n.Version.Compare(firstWithUKICmdline) < 0 || len(d.ExtraKernelArgs) > 0 { // Talos refuses the two settings together
 		f.Hint = "also add them to machine.install.extraKernelArgs in a patch, and run " + advice.ConfigApply.Of(p.Cluster).Inline() + " before the upgrade"
 	}
-	return []Finding{f}
+	return []finding.Finding{f}
 }
 
 // promisedContents returns what the node must report after its upgrade.
@@ -103,11 +105,11 @@ func (n *node) verifyContents(ctx context.Context) error {
 		return nil
 	}
 	var m Machine
-	found, err := n.r.await(ctx, func() ([]Finding, bool, error) {
+	found, err := n.r.await(ctx, func() ([]finding.Finding, bool, error) {
 		if m = n.r.surveyNode(ctx, Member{Host: n.record.Host}); m.Running.Reached && m.DetailsErr == nil {
 			return nil, false, nil
 		}
-		return []Finding{Find(CodeUnreachable, n.record.Node, "does not report its extensions: %v", cmp.Or(m.DetailsErr, m.Running.Err))}, false, nil
+		return []finding.Finding{finding.Find(finding.CodeUnreachable, n.record.Node, "does not report its extensions: %v", cmp.Or(m.DetailsErr, m.Running.Err))}, false, nil
 	})
 	if err != nil {
 		return err
@@ -118,7 +120,7 @@ func (n *node) verifyContents(ctx context.Context) error {
 	lacks := findLacks(promised, extensionNames(m.Details), m.Running.Cmdline)
 	unaccepted := lacks
 	for _, other := range n.r.records() {
-		if other.State != Failed {
+		if other.State != lifecycle.Failed {
 			unaccepted = namesExcept(unaccepted, other.Lacks)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -231,18 +233,18 @@ func TestARollbackNamesTheObjectsThatTheFailedConfigHasCreated(t *testing.T) {
 	}
 }
 
-func findingOf(plan rollout.Plan, code rollout.Code) rollout.Finding {
-	if i := slices.IndexFunc(plan.All(), func(f rollout.Finding) bool { return f.Code == code }); i >= 0 {
+func findingOf(plan rollout.Plan, code finding.Code) finding.Finding {
+	if i := slices.IndexFunc(plan.All(), func(f finding.Finding) bool { return f.Code == code }); i >= 0 {
 		return plan.All()[i]
 	}
-	return rollout.Finding{}
+	return finding.Finding{}
 }
 
 func TestI21ThePlanSaysWhatIsNotVerifiedAndWhatComesTooLate(t *testing.T) {
 	t.Parallel()
-	for code, observers := range map[rollout.Code][]machineconfig.Observer{
-		rollout.CodeNotVerified: {machineconfig.NotVerified, machineconfig.ObserveKubelet},
-		rollout.CodeTwoCommits:  {machineconfig.ObserveManifests, machineconfig.ObserveKubelet},
+	for code, observers := range map[finding.Code][]machineconfig.Observer{
+		finding.CodeNotVerified: {machineconfig.NotVerified, machineconfig.ObserveKubelet},
+		finding.CodeTwoCommits:  {machineconfig.ObserveManifests, machineconfig.ObserveKubelet},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 1, 2, "v1.13.4")
@@ -352,7 +354,7 @@ func TestI8AContinuedRunKnowsWhichFailuresAreOld(t *testing.T) {
 				}
 			}
 			w.onCall = func(string, string) {
-				if w.records["w-1"].State == rollout.Upgraded && !o.Continue {
+				if w.records["w-1"].State == lifecycle.Upgraded && !o.Continue {
 					w.killAt = w.calls + 1
 				}
 			}

@@ -4,40 +4,41 @@ import (
 	"context"
 	"slices"
 
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // courses are the state machines of a task. Each state has a handler, except those in which a node ends.
-var courses = map[Disruption]map[State]handler{
+var courses = map[Disruption]map[lifecycle.State]handler{
 	DisruptionReboot: {
-		Gated:      recordWorkloadsFirst(guarded(ifEvictable(cordon, Cordoned))),
-		Cordoned:   guarded(thenProbe(ifEvictable(drain, Drained))),
-		Drained:    whileHealthy(apply(Upgrading, "ready to reboot")),
-		Upgrading:  whileHealthy(orderReboot),
-		Rebooting:  awaitReboot,
-		Verifying:  verifyReboot,
-		Uncordoned: finish,
+		lifecycle.Gated:      recordWorkloadsFirst(guarded(ifEvictable(cordon, lifecycle.Cordoned))),
+		lifecycle.Cordoned:   guarded(thenProbe(ifEvictable(drain, lifecycle.Drained))),
+		lifecycle.Drained:    whileHealthy(apply(lifecycle.Upgrading, "ready to reboot")),
+		lifecycle.Upgrading:  whileHealthy(orderReboot),
+		lifecycle.Rebooting:  awaitReboot,
+		lifecycle.Verifying:  verifyReboot,
+		lifecycle.Uncordoned: finish,
 	},
 	DisruptionNone: {
-		Gated:     recordWorkloadsFirst(probeFirst(awaitEtcd)),
-		Upgrading: guarded(apply(Verifying, "waiting for the node to report the change")),
-		Verifying: verifyInPlace,
+		lifecycle.Gated:     recordWorkloadsFirst(probeFirst(awaitEtcd)),
+		lifecycle.Upgrading: guarded(apply(lifecycle.Verifying, "waiting for the node to report the change")),
+		lifecycle.Verifying: verifyInPlace,
 	},
 	DisruptionTrial: {
-		Gated:      restarting(recordWorkloadsFirst(awaitEtcd)),
-		Upgrading:  restarting(watching(guarded(beginTrial))),
-		Verifying:  restarting(endTrial),
-		Uncordoned: finish,
+		lifecycle.Gated:      restarting(recordWorkloadsFirst(awaitEtcd)),
+		lifecycle.Upgrading:  restarting(watching(guarded(beginTrial))),
+		lifecycle.Verifying:  restarting(endTrial),
+		lifecycle.Uncordoned: finish,
 	},
 	DisruptionRemoval: {
-		Gated:    guarded(cordon),
-		Cordoned: guarded(drain),
-		Drained:  guarded(leave),
+		lifecycle.Gated:    guarded(cordon),
+		lifecycle.Cordoned: guarded(drain),
+		lifecycle.Drained:  guarded(leave),
 	},
 }
 
 // apply returns a handler that lets the kind change the node, and then goes to a state.
-func apply(then State, message string) handler {
+func apply(then lifecycle.State, message string) handler {
 	return func(ctx context.Context, n *node) (transition, error) {
 		w := &Work{n: n, next: &transition{State: then, Step: lifecycle.Step(n.record.Component), Message: message}}
 		err := n.change().Apply(ctx, w)
@@ -51,7 +52,7 @@ func apply(then State, message string) handler {
 // awaitEtcd lets a task without a reboot begin. A control plane is only changed while every member of etcd is healthy.
 func awaitEtcd(ctx context.Context, n *node) (transition, error) {
 	if n.record.Role == ControlPlane {
-		found, err := n.r.await(ctx, func() ([]Finding, bool, error) {
+		found, err := n.r.await(ctx, func() ([]finding.Finding, bool, error) {
 			_, found, err := n.surveyEtcdNow(ctx)
 			return withoutTwoMembers(found), false, err
 		})
@@ -63,7 +64,7 @@ func awaitEtcd(ctx context.Context, n *node) (transition, error) {
 		}
 	}
 	return guarded(func(context.Context, *node) (transition, error) {
-		return transition{State: Upgrading, Step: lifecycle.Step(n.record.Component), Message: n.action()}, nil
+		return transition{State: lifecycle.Upgrading, Step: lifecycle.Step(n.record.Component), Message: n.action()}, nil
 	})(ctx, n)
 }
 
@@ -83,8 +84,8 @@ func (n *node) action() string {
 }
 
 // withoutTwoMembers is for changes that take no node down. They are safe with two members of etcd.
-func withoutTwoMembers(found []Finding) []Finding {
-	return slices.DeleteFunc(found, func(f Finding) bool { return f.Code == CodeEtcdTwo })
+func withoutTwoMembers(found []finding.Finding) []finding.Finding {
+	return slices.DeleteFunc(found, func(f finding.Finding) bool { return f.Code == finding.CodeEtcdTwo })
 }
 
 // verifyInPlace ends a task without a reboot.
@@ -113,7 +114,7 @@ func leave(ctx context.Context, n *node) (transition, error) {
 	}
 	_, err := n.r.runAfterHooks(ctx, n.record.Node)
 	n.over = err == nil
-	return transition{State: Pending, Message: n.record.fill(n.r.o.Software.kind().Finished), Change: func(r *Record) { r.Cordoned = false }}, err
+	return transition{State: lifecycle.Pending, Message: n.record.fill(n.r.o.Software.kind().Finished), Change: func(r *Record) { r.Cordoned = false }}, err
 }
 
 // finish ends the hooks around the node, and waits until the cluster is healthy with it.
@@ -126,7 +127,7 @@ func finish(ctx context.Context, n *node) (transition, error) {
 	}
 	n.noteCoverage(ctx)
 	if n.over = true; n.record.More {
-		return transition{State: Gated, Message: "runs " + n.record.part()}, nil
+		return transition{State: lifecycle.Gated, Message: "runs " + n.record.part()}, nil
 	}
 	return n.upgraded(), nil
 }
@@ -157,7 +158,7 @@ func (n *node) upgraded() transition {
 	if n.record.Recovers {
 		message = "recovered: it runs {to} from its disk"
 	}
-	return transition{State: Upgraded, Message: n.record.fill(message), Change: func(r *Record) {
+	return transition{State: lifecycle.Upgraded, Message: n.record.fill(message), Change: func(r *Record) {
 		r.Verdict = VerdictUpgraded
 		r.Workloads = nil
 	}}

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 // No probe finds every mistake, so the result of a config rollout says what was checked, and what was not (I21).
@@ -52,7 +53,7 @@ func (c *coverage) add(node string, probes []string, raisedMTU uint32) {
 }
 
 // describe returns nothing if no node has kept a change.
-func (c *coverage) describe() []Finding {
+func (c *coverage) describe() []finding.Finding {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -81,9 +82,9 @@ func (c *coverage) describe() []Finding {
 		}
 	}
 
-	return []Finding{
-		{Code: CodeProbed, Blocks: ScopeNote, Text: "checked: " + strings.Join(checked, ", ")},
-		{Code: CodeNotProbed, Blocks: ScopeNote, Text: "not checked: " + strings.Join(slices.Concat(unchecked, neverChecked), ", ")},
+	return []finding.Finding{
+		{Code: finding.CodeProbed, Blocks: finding.ScopeNote, Text: "checked: " + strings.Join(checked, ", ")},
+		{Code: finding.CodeNotProbed, Blocks: finding.ScopeNote, Text: "not checked: " + strings.Join(slices.Concat(unchecked, neverChecked), ", ")},
 	}
 }
 

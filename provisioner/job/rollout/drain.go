@@ -26,7 +26,7 @@ func (n *node) object() guard.Node {
 // cordon prevents new pods on the node.
 func cordon(ctx context.Context, n *node) (transition, error) {
 	if n.record.KubernetesName == "" {
-		return transition{State: Cordoned, Message: kinds.NotCordoned}, nil
+		return transition{State: lifecycle.Cordoned, Message: kinds.NotCordoned}, nil
 	}
 	err := n.enterStep(ctx, stepCordoning, "cordoning "+n.record.KubernetesName, func(r *Record) { r.Cordoned = true })
 	if err != nil {
@@ -40,14 +40,14 @@ func cordon(ctx context.Context, n *node) (transition, error) {
 	if !ours {
 		message = "someone else cordoned it, so it will stay cordoned"
 	}
-	return transition{State: Cordoned, Message: message, Change: func(r *Record) { r.Cordoned = ours }}, nil
+	return transition{State: lifecycle.Cordoned, Message: message, Change: func(r *Record) { r.Cordoned = ours }}, nil
 }
 
 // drain evicts the pods before anything is installed. If the drain failed after the installation, the node would
 // run one version and boot another (home-operations/tuppr#575).
 func drain(ctx context.Context, n *node) (transition, error) {
 	if n.record.KubernetesName == "" {
-		return transition{State: Drained, Message: kinds.NotDrained}, nil
+		return transition{State: lifecycle.Drained, Message: kinds.NotDrained}, nil
 	}
 	var message string
 	evict := func(ctx context.Context) (err error) {
@@ -69,7 +69,7 @@ func drain(ctx context.Context, n *node) (transition, error) {
 	if err != nil && !lifecycle.IsStoreError(err) {
 		err = n.undoDrain(ctx, err)
 	}
-	return transition{State: Drained, Message: message}, err
+	return transition{State: lifecycle.Drained, Message: message}, err
 }
 
 // isAnyNodeDown leaves out the nodes that wait for their drains or their workloads, or two would wait for each other.
@@ -78,7 +78,7 @@ func (r *Runner) isAnyNodeDown() bool {
 	defer r.mu.Unlock()
 
 	for name, unavailable := range r.unavailable {
-		if unavailable && slices.Contains([]State{Drained, Upgrading, Rebooting, Verifying}, r.latest[name].State) {
+		if unavailable && slices.Contains([]lifecycle.State{lifecycle.Drained, lifecycle.Upgrading, lifecycle.Rebooting, lifecycle.Verifying}, r.latest[name].State) {
 			return true
 		}
 	}
@@ -94,7 +94,7 @@ func (n *node) undoDrain(ctx context.Context, cause error) error {
 	}
 
 	// After a kill, this step cordons the node again.
-	undoing := transition{State: Gated, Step: stepCordoning, Message: "uncordoning it, because its drain cannot end: " + cause.Error()}
+	undoing := transition{State: lifecycle.Gated, Step: stepCordoning, Message: "uncordoning it, because its drain cannot end: " + cause.Error()}
 	if err := n.enter(ctx, undoing); err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func (n *node) undoDrain(ctx context.Context, cause error) error {
 		return err
 	}
 
-	undone := transition{State: Gated, Message: outcome, Change: func(r *Record) { r.Cordoned = false }}
+	undone := transition{State: lifecycle.Gated, Message: outcome, Change: func(r *Record) { r.Cordoned = false }}
 	if err := n.enter(ctx, undone); err != nil {
 		return err
 	}

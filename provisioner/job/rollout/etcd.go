@@ -6,21 +6,22 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // EtcdFindings returns the reasons why etcd cannot lose a control plane now: it is not healthy, or has exactly two members.
 // LifecycleService.Upgrade checks none of that.
-func EtcdFindings(controlPlanes []string, etcd verdict.Etcd, maxLag uint64) []Finding {
+func EtcdFindings(controlPlanes []string, etcd verdict.Etcd, maxLag uint64) []finding.Finding {
 	found := fromVerdict(etcd.Findings(controlPlanes, maxLag)...)
 	if etcd.Err == nil && len(etcd.Members) == 2 {
-		found = append(found, Find(CodeEtcdTwo, "", "etcd has two members: it stops when one of them reboots"))
+		found = append(found, finding.Find(finding.CodeEtcdTwo, "", "etcd has two members: it stops when one of them reboots"))
 	}
 	return found
 }
 
 // findEtcdProblems is EtcdFindings for a survey. A silent node has not told its role, so its member would look like a stray one.
-func (s Survey) findEtcdProblems(cluster string, maxLag uint64) []Finding {
+func (s Survey) findEtcdProblems(cluster string, maxLag uint64) []finding.Finding {
 	found := EtcdFindings(s.controlPlanes(), s.Etcd, maxLag)
 	machines := s.Machines
 	if s.unfiltered != nil {
@@ -33,7 +34,7 @@ func (s Survey) findEtcdProblems(cluster string, maxLag uint64) []Finding {
 			silent = append(silent, m.Name)
 		}
 	}
-	i := slices.IndexFunc(found, func(f Finding) bool { return f.Code == CodeEtcdMembers && f.Node == "" })
+	i := slices.IndexFunc(found, func(f finding.Finding) bool { return f.Code == finding.CodeEtcdMembers && f.Node == "" })
 	if i < 0 || len(silent) == 0 {
 		return found
 	}

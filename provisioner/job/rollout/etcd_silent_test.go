@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 func TestI24TheEtcdMemberOfASilentControlPlaneIsNotTakenForAStrayOne(t *testing.T) {
@@ -16,8 +16,8 @@ func TestI24TheEtcdMemberOfASilentControlPlaneIsNotTakenForAStrayOne(t *testing.
 		c.boxes["cp-3"].away = true
 		c.alarms = nil
 		plan, _ := c.command(defragRunner)
-		f := findingOf(plan, rollout.CodeEtcdMembers)
-		if f.Blocks != rollout.ScopeRun || !strings.Contains(f.Hint, advice.AskDiagnosis(plan.Cluster)) || strings.Contains(f.Hint, "remove-member") {
+		f := findingOf(plan, finding.CodeEtcdMembers)
+		if f.Blocks != finding.ScopeRun || !strings.Contains(f.Hint, advice.AskDiagnosis(plan.Cluster)) || strings.Contains(f.Hint, "remove-member") {
 			t.Errorf("got %+v", f)
 		}
 	})

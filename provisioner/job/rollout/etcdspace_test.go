@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -88,7 +89,7 @@ func TestNoSpaceBlocksOtherChangesAndNamesItsCure(t *testing.T) {
 				c := fill(t, 3, inUse)
 				c.o.Target = version(t, "v1.13.9")
 				plan, err := c.command(k.runner)
-				code := map[bool]rollout.Code{false: rollout.CodeEtcdAlarm, true: rollout.CodeEtcdFull}[k.software == rollout.SoftwareDefrag]
+				code := map[bool]finding.Code{false: finding.CodeEtcdAlarm, true: finding.CodeEtcdFull}[k.software == rollout.SoftwareDefrag]
 				if err == nil || cluster.Codes(plan.Blocked()) != string(code) || !strings.Contains(findingOf(plan, code).Hint, cure) || len(c.records) > 0 {
 					t.Errorf("%s with %d%% in use ended with %v: %+v", k.name, inUse, err, plan.Blocked())
 				}
@@ -131,17 +132,17 @@ func TestI13ADefragmentationIsRefusedIfTheQuorumNeedsEveryMember(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		prepare func(*crowded)
-		code    rollout.Code
+		code    finding.Code
 	}{
-		"a member is away":   {func(c *crowded) { c.boxes["cp-3"].away = true }, rollout.CodeQuorum},
-		"two members are":    {func(c *crowded) { c.boxes["cp-2"].away, c.boxes["cp-3"].away = true, true }, rollout.CodeEtcdUnreachable},
-		"without an alarm":   {func(c *crowded) { c.boxes["cp-3"].away, c.alarms = true, nil }, rollout.CodeEtcdMembers},
-		"a member's corrupt": {func(c *crowded) { c.alarms = append(c.alarms, talos.Alarm{Type: "CORRUPT"}) }, rollout.CodeEtcdAlarm},
+		"a member is away":   {func(c *crowded) { c.boxes["cp-3"].away = true }, finding.CodeQuorum},
+		"two members are":    {func(c *crowded) { c.boxes["cp-2"].away, c.boxes["cp-3"].away = true, true }, finding.CodeEtcdUnreachable},
+		"without an alarm":   {func(c *crowded) { c.boxes["cp-3"].away, c.alarms = true, nil }, finding.CodeEtcdMembers},
+		"a member's corrupt": {func(c *crowded) { c.alarms = append(c.alarms, talos.Alarm{Type: "CORRUPT"}) }, finding.CodeEtcdAlarm},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := fill(t, 3, fragmented)
 			tc.prepare(c)
-			if plan, err := c.command(defragRunner); err == nil || len(c.changed) > 0 || findingOf(plan, tc.code).Blocks != rollout.ScopeRun {
+			if plan, err := c.command(defragRunner); err == nil || len(c.changed) > 0 || findingOf(plan, tc.code).Blocks != finding.ScopeRun {
 				t.Errorf("%s: the run ended with %v after %v: %v", name, err, c.changed, plan.All())
 			}
 		})

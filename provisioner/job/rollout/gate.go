@@ -10,8 +10,10 @@ import (
 
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/state/approval"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -20,7 +22,7 @@ import (
 // may not begin anyway, so that the steps "after" that are owed run at once.
 func (e *rollout) gate(ctx context.Context) (plan Plan, err error) {
 	r := e.Runner
-	found, err := r.await(ctx, func() (found []Finding, wait bool, err error) {
+	found, err := r.await(ctx, func() (found []finding.Finding, wait bool, err error) {
 		if plan, err = e.planNext(ctx); err != nil {
 			return nil, false, err
 		}
@@ -45,8 +47,8 @@ func (e *rollout) gate(ctx context.Context) (plan Plan, err error) {
 
 // Gate waits until judge finds nothing in a survey, and the health check of Talos passes. It returns the findings
 // that do not pass by themselves, or not in time.
-func (r *Runner) Gate(ctx context.Context, judge func(Survey) ([]Finding, error)) ([]Finding, error) {
-	return r.await(ctx, func() ([]Finding, bool, error) {
+func (r *Runner) Gate(ctx context.Context, judge func(Survey) ([]finding.Finding, error)) ([]finding.Finding, error) {
+	return r.await(ctx, func() ([]finding.Finding, bool, error) {
 		s, err := r.Survey(ctx)
 		if err != nil {
 			return nil, false, err
@@ -61,20 +63,20 @@ func (r *Runner) Gate(ctx context.Context, judge func(Survey) ([]Finding, error)
 
 // await calls look until it finds nothing and does not ask to wait, at most for the time of a gate. It returns at once
 // if a finding cannot pass by itself. An event says what it waits for.
-func (r *Runner) await(ctx context.Context, look func() (found []Finding, wait bool, err error)) ([]Finding, error) {
+func (r *Runner) await(ctx context.Context, look func() (found []finding.Finding, wait bool, err error)) ([]finding.Finding, error) {
 	deadline := time.Now().Add(r.o.Timeouts.Gate)
-	for announced := map[Code]bool{}; ; {
+	for announced := map[finding.Code]bool{}; ; {
 		found, wait, err := look()
 		if err != nil {
 			return nil, err
 		}
-		permanent := slices.ContainsFunc(found, func(f Finding) bool { return !transient[f.Code] })
+		permanent := slices.ContainsFunc(found, func(f finding.Finding) bool { return !transient[f.Code] })
 		if len(found) == 0 && !wait || permanent || time.Now().After(deadline) {
 			return found, nil
 		}
 		if len(found) > 0 && !announced[found[0].Code] {
 			announced[found[0].Code] = true
-			if err := r.publish(ctx, store.Event{Run: r.runID(), Cluster: r.o.Cluster, State: string(Pending), Message: "waiting: " + textOf(found) + until(deadline), Hint: found[0].Hint}); err != nil {
+			if err := r.publish(ctx, store.Event{Run: r.runID(), Cluster: r.o.Cluster, State: string(lifecycle.Pending), Message: "waiting: " + textOf(found) + until(deadline), Hint: found[0].Hint}); err != nil {
 				return nil, err
 			}
 		}
@@ -107,12 +109,12 @@ func (n *node) awaitHealthy(ctx context.Context) error {
 }
 
 // unhealthy looks at the cluster after the change of a node. It ignores findings that the node cannot have caused.
-func (r *Runner) unhealthy(ctx context.Context, node string) ([]Finding, error) {
+func (r *Runner) unhealthy(ctx context.Context, node string) ([]finding.Finding, error) {
 	plan, err := r.plan(ctx, node)
 	if err != nil {
 		return nil, err
 	}
-	found := slices.DeleteFunc(plan.Blocked(), func(f Finding) bool { return !transient[f.Code] && !strings.HasPrefix(string(f.Code), "etcd-") })
+	found := slices.DeleteFunc(plan.Blocked(), func(f finding.Finding) bool { return !transient[f.Code] && !strings.HasPrefix(string(f.Code), "etcd-") })
 	if len(found) == 0 && !plan.Has(ActionResume) {
 		found = r.health(ctx, plan.survey)
 	}
@@ -121,7 +123,7 @@ func (r *Runner) unhealthy(ctx context.Context, node string) ([]Finding, error) 
 
 // health lets a control plane check the cluster. It skips the check if that could not pass, because a node is cordoned
 // or not Ready.
-func (r *Runner) health(ctx context.Context, s Survey) []Finding {
+func (r *Runner) health(ctx context.Context, s Survey) []finding.Finding {
 	switch {
 	case r.o.Software.kind().OneNode: // it has checks of its own, and its node may be dead or out of service
 		return nil
@@ -157,8 +159,8 @@ func (r *Runner) health(ctx context.Context, s Survey) []Finding {
 	case errors.Is(err, talos.ErrNotSupported):
 		return r.skipHealth("skipping Talos' health check, which " + host + " does not offer")
 	case err != nil:
-		f := Find(CodeHealth, "", "Talos' health check fails%s", strings.TrimPrefix(": "+err.Error(), ": "+talos.ErrUnhealthy.Error()))
-		return []Finding{f.About(r.o.Cluster, host)}
+		f := finding.Find(finding.CodeHealth, "", "Talos' health check fails%s", strings.TrimPrefix(": "+err.Error(), ": "+talos.ErrUnhealthy.Error()))
+		return []finding.Finding{f.About(r.o.Cluster, host)}
 	case request.OtherNodes:
 		return r.skipHealth("skipping the Kubernetes part of Talos' health check, because Kubernetes and the inventory have different nodes")
 	}
@@ -166,7 +168,7 @@ func (r *Runner) health(ctx context.Context, s Survey) []Finding {
 }
 
 // skipHealth notes why the health check is skipped, and finds nothing.
-func (r *Runner) skipHealth(message string) []Finding {
+func (r *Runner) skipHealth(message string) []finding.Finding {
 	r.skips.LoadOrStore(message, false)
 	return nil
 }
@@ -178,7 +180,7 @@ func (r *Runner) tellSkips(ctx context.Context) error {
 		if !r.skips.CompareAndSwap(message, false, true) {
 			continue
 		}
-		if err := r.publish(ctx, store.Event{Run: r.runID(), Cluster: r.o.Cluster, State: string(Pending), Message: fmt.Sprint(message)}); err != nil {
+		if err := r.publish(ctx, store.Event{Run: r.runID(), Cluster: r.o.Cluster, State: string(lifecycle.Pending), Message: fmt.Sprint(message)}); err != nil {
 			return err
 		}
 	}
@@ -186,7 +188,7 @@ func (r *Runner) tellSkips(ctx context.Context) error {
 }
 
 // surveyEtcdNow only asks about etcd. It returns its state, and the reasons why it cannot lose the node now.
-func (n *node) surveyEtcdNow(ctx context.Context) (verdict.Etcd, []Finding, error) {
+func (n *node) surveyEtcdNow(ctx context.Context) (verdict.Etcd, []finding.Finding, error) {
 	r := n.r
 	members, err := r.o.Members(ctx)
 	if err != nil {
@@ -215,12 +217,12 @@ func (n *node) surveyEtcdNow(ctx context.Context) (verdict.Etcd, []Finding, erro
 }
 
 // textOf joins findings for an error or an event.
-func textOf(found []Finding) string { return strings.Join(textsOf(found), "; ") }
+func textOf(found []finding.Finding) string { return strings.Join(textsOf(found), "; ") }
 
-func textsOf(found []Finding) []string {
+func textsOf(found []finding.Finding) []string {
 	texts := make([]string, 0, len(found))
 	for _, f := range found {
-		if f.Code == CodeHookFailed { // its text names the node
+		if f.Code == finding.CodeHookFailed { // its text names the node
 			f.Node = ""
 		}
 		texts = append(texts, strings.TrimSpace(f.Node+" "+f.Text))

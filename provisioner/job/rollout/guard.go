@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
@@ -21,7 +22,9 @@ func (h *heldError) Error() string {
 func (h *heldError) Unwrap() error { return ErrParked }
 
 // Finding lets the daemon name the command that releases the node.
-func (h *heldError) Finding() Finding { return Find(CodeHeld, h.node, "%s", h.by).in(h.cluster) }
+func (h *heldError) Finding() finding.Finding {
+	return finding.Find(finding.CodeHeld, h.node, "%s", h.by).About(h.cluster, "")
+}
 
 // requireNotHeld reads the holds anew.
 func (r *Runner) requireNotHeld(ctx context.Context, node string) error {
@@ -77,10 +80,10 @@ func (n *node) regate(ctx context.Context) error {
 // The user's checks are not repeated: a drain and the hooks may fail them on purpose.
 func whileHealthy(step handler) handler {
 	return func(ctx context.Context, n *node) (transition, error) {
-		if n.record.State == Upgrading && !n.resumed { // it was asked right before the installation
+		if n.record.State == lifecycle.Upgrading && !n.resumed { // it was asked right before the installation
 			return guarded(step)(ctx, n)
 		}
-		found, err := n.r.await(ctx, func() ([]Finding, bool, error) {
+		found, err := n.r.await(ctx, func() ([]finding.Finding, bool, error) {
 			if n.record.applied() {
 				if seen := n.r.inspect(ctx, n.record.Host); !seen.Reached || booted(n.record, seen) { // it has gone down already
 					return nil, false, nil
@@ -101,7 +104,7 @@ func whileHealthy(step handler) handler {
 
 // objectionFor returns the reason against the next step, if there are findings against the cluster's health. The run parks,
 // unless the node is unchanged and there is a more lasting reason.
-func (n *node) objectionFor(ctx context.Context, found []Finding) error {
+func (n *node) objectionFor(ctx context.Context, found []finding.Finding) error {
 	if len(found) == 0 {
 		return nil
 	}
@@ -157,7 +160,7 @@ func (n *node) giveBack(ctx context.Context, objection error) (transition, error
 	}
 	n.over = true
 	if held, ok := errors.AsType[*heldError](objection); ok {
-		return heldFor([]Finding{held.Finding()}), nil
+		return heldFor([]finding.Finding{held.Finding()}), nil
 	}
 	refused, is := errors.AsType[refusedError](objection)
 	if !is || refused.Code != approval.CodeExcluded && !errors.Is(refused, ErrParked) {
@@ -168,5 +171,5 @@ func (n *node) giveBack(ctx context.Context, objection error) (transition, error
 			return transition{}, err
 		}
 	}
-	return transition{State: Pending, Message: kinds.GivenBack + objection.Error(), Change: func(r *Record) { r.Cordoned = false }}, nil
+	return transition{State: lifecycle.Pending, Message: kinds.GivenBack + objection.Error(), Change: func(r *Record) { r.Cordoned = false }}, nil
 }

@@ -11,10 +11,11 @@ import (
 
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/components"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // kind is a kind of rollout in the model. done says whether a node has its change, exactly once.
@@ -88,7 +89,7 @@ type trouble struct {
 	allows func(at rollout.Record, call string) bool
 }
 
-func untouched(r rollout.Record) bool { return r.State == rollout.Gated && r.Step == "" }
+func untouched(r rollout.Record) bool { return r.State == lifecycle.Gated && r.Step == "" }
 
 func always(rollout.Record, string) bool { return true }
 
@@ -140,7 +141,7 @@ var troubles = []trouble{
 		return at.Disruption == rollout.DisruptionReboot || at.Disruption == rollout.DisruptionRemoval || at.Role != rollout.ControlPlane || !untouched(at) // takenDown judges the reboots
 	}},
 	{"a revert", func(t *trial) { t.wanted = errors.New("reverted") }, func(t *trial) { t.wanted = nil }, func(at rollout.Record, _ string) bool {
-		return at.Disruption != rollout.DisruptionTrial && (at.State == rollout.Upgrading || at.State == rollout.Rebooting)
+		return at.Disruption != rollout.DisruptionTrial && (at.State == lifecycle.Upgrading || at.State == lifecycle.Rebooting)
 	}},
 	{"a kill", func(t *trial) { t.killAt = t.calls + 1 }, func(*trial) {}, always},
 }
@@ -150,7 +151,7 @@ var changes = []string{"Cordon", "Upgrade", "Reboot", "SetComponent", "ApplyMani
 
 // startsTurn reports whether an event is the first of a task. Its state alone does not tell, because a retry is Gated too.
 func startsTurn(e store.Event) bool {
-	return e.State == string(rollout.Gated) && e.Previous == string(rollout.Pending)
+	return e.State == string(lifecycle.Gated) && e.Previous == string(lifecycle.Pending)
 }
 
 // lastEvent returns the event of the record that onRecord has just got.
@@ -235,7 +236,7 @@ func (r *trial) watch(tr trouble, atStep func() bool) {
 		}
 	}
 	r.onCall = func(name, _ string) {
-		if troubled >= 0 && slices.Contains(changes, name) && r.current.State != rollout.Failed { // a failure is written to the cordon
+		if troubled >= 0 && slices.Contains(changes, name) && r.current.State != lifecycle.Failed { // a failure is written to the cordon
 			r.late = append(r.late, lateChange{name, r.turn == troubled})
 		}
 		if name == "before" {
@@ -250,7 +251,7 @@ func (k kind) disk() string { return map[bool]string{false: "OLD", true: "LVM"}[
 func (r *trial) roll(k kind) error {
 	if k.software == rollout.SoftwareWipe {
 		r.inRack().shelve(k.removes)
-		request := web.WipeRequest{Disks: []string{k.disk()}, Reboot: k.resets}
+		request := api.WipeRequest{Disks: []string{k.disk()}, Reboot: k.resets}
 		return r.live(func(ctx context.Context) error { return r.inRack().wipe(ctx, r.o, request) })
 	}
 	if k.removes != "" {

@@ -7,7 +7,9 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -35,13 +37,13 @@ func (m Machine) subjectIn(cluster string) advice.Subject {
 }
 
 // fromVerdict gives findings their scope. A rollout has remedies of its own for some, such as --exclude.
-func fromVerdict(found ...verdict.Finding) (all []Finding) {
+func fromVerdict(found ...verdict.Finding) (all []finding.Finding) {
 	for _, f := range found {
-		code := Code(f.Code)
+		code := finding.Code(f.Code)
 		if f.Code == verdict.NoAccess || f.Code == verdict.Incomplete {
-			code = CodeUnreachable
+			code = finding.CodeUnreachable
 		}
-		converted := Find(code, f.Node, "%s", f.Text)
+		converted := finding.Find(code, f.Node, "%s", f.Text)
 		converted.Hint = cmp.Or(f.Hint, converted.Hint)
 		all = append(all, converted)
 	}
@@ -49,14 +51,14 @@ func fromVerdict(found ...verdict.Finding) (all []Finding) {
 }
 
 // healthFindings returns what concerns the whole cluster: etcd and its CAs.
-func (p planner) healthFindings() (found []Finding) {
+func (p planner) healthFindings() (found []finding.Finding) {
 	o := p.observation()
 	o.Cluster = p.Cluster
 	if len(p.controlPlanes()) > 0 {
 		found = p.findEtcdProblems(p.Cluster, p.MaxRaftLag)
 	}
 	for i, f := range found {
-		if f.Code == CodeEtcdAlarm && p.Etcd.NoSpace() {
+		if f.Code == finding.CodeEtcdAlarm && p.Etcd.NoSpace() {
 			found[i].Hint = o.NoSpaceHint()
 		}
 	}
@@ -65,7 +67,7 @@ func (p planner) healthFindings() (found []Finding) {
 
 // checkConvergence finds what Talos has not carried out on a node. Its old kubelet or static pods only last until it boots, so
 // it is neither rebooted nor upgraded. A config that needs no reboot may be the cure, and has try mode.
-func checkConvergence(p planner, m Machine, n *PlanNode) []Finding {
+func checkConvergence(p planner, m Machine, n *PlanNode) []finding.Finding {
 	kind := p.Software.kind()
 	disrupts := len(n.Stops) > 0 && !m.Drift.Live
 	found := verdict.Convergence(m.subjectIn(p.Cluster), m.blameRollout())
@@ -74,26 +76,26 @@ func checkConvergence(p planner, m Machine, n *PlanNode) []Finding {
 		all[i] = all[i].About(p.Cluster, m.Host)
 		switch {
 		case f.Status == verdict.Healthy, p.NoHealth, m.repair, p.NoDrain && f.Code == verdict.Diagnostic:
-			all[i].Blocks = ScopeNote
+			all[i].Blocks = finding.ScopeNote
 		case m.isNewAilment(f.Subject), f.Code == verdict.Diagnostic && !kind.Configures: // the next node would get the same
-			all[i].Blocks = ScopeRun
+			all[i].Blocks = finding.ScopeRun
 		case !disrupts:
-			all[i].Blocks = ScopeNote
+			all[i].Blocks = finding.ScopeNote
 		case f.Code == verdict.Retrying, kind.Version == kinds.KubernetesVersion: // all nodes move together
-			all[i].Blocks = ScopeRun
+			all[i].Blocks = finding.ScopeRun
 		case kind.Configures && len(p.Machines) > 1:
 			all[i].Hint += repairAlone(p.Cluster, m)
 		}
 	}
 	if disrupts && m.Running.Reached && m.Running.Err != nil && !m.repair && !p.NoHealth { // I14
-		all = append(all, Find(CodeNotRunning, m.Name, "%v", m.Running.Err))
+		all = append(all, finding.Find(finding.CodeNotRunning, m.Name, "%v", m.Running.Err))
 	}
 	return all
 }
 
 // isNewAilment reports whether a node has had its turn in this rollout, and lacked an ailment before.
 func (m Machine) isNewAilment(name string) bool {
-	return m.Last.Node != "" && m.Last.State != Held && m.Last.State != Pending && !slices.Contains(m.Last.Inherited, name)
+	return m.Last.Node != "" && m.Last.State != lifecycle.Held && m.Last.State != lifecycle.Pending && !slices.Contains(m.Last.Inherited, name)
 }
 
 // blameRollout returns the node without the excuse of a survived boot for the failures that this rollout has brought.

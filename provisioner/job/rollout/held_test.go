@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // I11: the other nodes are upgraded, and the report says who holds the held node and why.
@@ -28,7 +30,7 @@ func TestI11AnUpgradeLeavesAHeldNodeAlone(t *testing.T) {
 			t.Errorf("w-2 had %d orders and runs %s, w-1 runs %s", w.boxes["w-2"].orders, w.boxes["w-2"].version, w.boxes["w-1"].version)
 		}
 		i := slices.IndexFunc(result.Nodes, func(r rollout.Record) bool { return r.Node == "w-2" })
-		if i < 0 || result.Nodes[i].State != rollout.Held || result.Nodes[i].Error != "mei holds it: fans" {
+		if i < 0 || result.Nodes[i].State != lifecycle.Held || result.Nodes[i].Error != "mei holds it: fans" {
 			t.Fatalf("result %+v", result.Nodes)
 		}
 		if hint := result.Nodes[i].Hint; !strings.Contains(hint, "provision release w-2 --cluster "+result.Cluster) {
@@ -57,7 +59,7 @@ func TestI11AnUpgradeDoesNotGoOnWithANodeThatWasHeldSince(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if plan, err := runner.Plan(t.Context()); err != nil || !slices.ContainsFunc(plan.Blocked(), func(f rollout.Finding) bool { return f.Code == rollout.CodeHeld && f.Node == "w-1" }) {
+		if plan, err := runner.Plan(t.Context()); err != nil || !slices.ContainsFunc(plan.Blocked(), func(f finding.Finding) bool { return f.Code == finding.CodeHeld && f.Node == "w-1" }) {
 			t.Errorf("blocked by %v (%v)", plan.Blocked(), err)
 		}
 		o.Exclude = []string{"w-1"}

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file has what git says about the nodes of a history.
@@ -17,7 +17,7 @@ type declaration struct {
 	software rollout.Software
 	values   []string // that are committed, the newest last
 	field    func(*inventory.Node) *string
-	asks     func(web.UpgradeRequest) bool // the request is for this kind
+	asks     func(api.UpgradeRequest) bool // the request is for this kind
 	runs     func(*box) []string           // a value for each part of the node
 }
 
@@ -27,14 +27,14 @@ var declared = []declaration{
 		rollout.SoftwareTalos,
 		[]string{"v1.13.4", "v1.13.9", "v1.14.1"},
 		func(n *inventory.Node) *string { return &n.TalosVersion },
-		func(r web.UpgradeRequest) bool { return r.ToKubernetes == "" && !r.Config },
+		func(r api.UpgradeRequest) bool { return r.ToKubernetes == "" && !r.Config },
 		func(b *box) []string { return []string{b.version} },
 	},
 	{
 		rollout.SoftwareKubernetes,
 		[]string{"v1.34.5", newKubernetes, "v1.36.3"},
 		func(n *inventory.Node) *string { return &n.KubernetesVersion },
-		func(r web.UpgradeRequest) bool { return r.ToKubernetes != "" },
+		func(r api.UpgradeRequest) bool { return r.ToKubernetes != "" },
 		func(b *box) (versions []string) {
 			for _, spec := range b.components() {
 				versions = append(versions, talos.ImageVersion(spec.Image))
@@ -46,7 +46,7 @@ var declared = []declaration{
 		rollout.SoftwareConfig,
 		[]string{"a/", "b/", "b/b"},
 		func(n *inventory.Node) *string { return &n.MachineConfig },
-		func(r web.UpgradeRequest) bool { return r.Config },
+		func(r api.UpgradeRequest) bool { return r.Config },
 		func(b *box) []string { return []string{b.active().String(), b.stored.String()} },
 	},
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -24,7 +26,7 @@ func (h *history) noteRecord(r rollout.Record) {
 	switch {
 	case startsTurn(h.lastEvent()):
 		h.ordered[r.Node] = false
-	case h.named(r) && r.Disruption != rollout.DisruptionTrial && (r.Step == "installing" || r.State == rollout.Upgrading):
+	case h.named(r) && r.Disruption != rollout.DisruptionTrial && (r.Step == "installing" || r.State == lifecycle.Upgrading):
 		h.ordered[r.Node] = true
 	}
 }
@@ -81,7 +83,7 @@ var reasons = []struct {
 	{"mei holds it", func(h *history, _ difference) bool {
 		return slices.ContainsFunc(slices.Collect(maps.Values(h.boxes)), func(b *box) bool { return b.Held != "" })
 	}},
-	{string(rollout.CodeControlPlaneLeftOut), func(h *history, _ difference) bool {
+	{string(finding.CodeControlPlaneLeftOut), func(h *history, _ difference) bool {
 		return slices.ContainsFunc(h.controlPlanes(), func(b *box) bool { return b.Held != "" })
 	}},
 	{"budgets.rebootsPerDay", func(h *history, _ difference) bool { return h.mayBeOutOfReboots() }},
@@ -90,10 +92,10 @@ var reasons = []struct {
 	{"downgrade)", func(h *history, d difference) bool {
 		return d.software != rollout.SoftwareConfig && version(h.t, d.runs).Compare(version(h.t, d.named)) > 0
 	}},
-	{string(rollout.CodeUnbooted), func(h *history, d difference) bool {
+	{string(finding.CodeUnbooted), func(h *history, d difference) bool {
 		return d.software == rollout.SoftwareTalos && h.boxes[d.node].staged != ""
 	}},
-	{string(rollout.CodeTalosUnsupported), func(h *history, d difference) bool {
+	{string(finding.CodeTalosUnsupported), func(h *history, d difference) bool {
 		return d.software == rollout.SoftwareKubernetes && rollout.RunsKubernetes(version(h.t, h.boxes[d.node].version), d.named) != nil
 	}},
 }

@@ -12,18 +12,19 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/maintenance"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file has what people approve, stop and change in a history.
 
 // tagOf tells the requests of people apart, also when a daemon repeats one from its state. The model ignores this field.
-func tagOf(r web.UpgradeRequest) string { return r.VerifyTimeout }
+func tagOf(r api.UpgradeRequest) string { return r.VerifyTimeout }
 
 // ask is a person who confirms any plan that a command would offer. The daemon may refuse, or be dead.
-func (h *history) ask(r web.UpgradeRequest) {
+func (h *history) ask(r api.UpgradeRequest) {
 	r.Cluster, r.Stops, r.VerifyTimeout = h.o.Cluster, true, fmt.Sprint(len(h.will.orders)+1, "h")
 	if shown := h.will.shown[h.run.ID]; r.Continue && shown != nil { // it is the same command again
 		r.Downgrade = shown.downgrade
@@ -37,7 +38,7 @@ func (h *history) ask(r web.UpgradeRequest) {
 }
 
 // noteOrder keeps a plan as it was shown.
-func (h *history) noteOrder(r web.UpgradeRequest, answer web.UpgradePlanAnswer) {
+func (h *history) noteOrder(r api.UpgradeRequest, answer api.UpgradePlanAnswer) {
 	var plan rollout.Plan
 	raw, err := json.Marshal(answer.Plan)
 	if err = errors.Join(err, json.Unmarshal(raw, &plan)); err != nil {
@@ -71,7 +72,7 @@ func (h *history) succeeds(err error) bool {
 }
 
 func (h *history) downgrade() {
-	h.ask(web.UpgradeRequest{To: declared[0].values[h.random.IntN(2)], Downgrade: true})
+	h.ask(api.UpgradeRequest{To: declared[0].values[h.random.IntN(2)], Downgrade: true})
 }
 
 // unfinishedJob returns the job that a stop is about, or nil.
@@ -91,11 +92,11 @@ func (h *history) stop() {
 	h.will.mayBeSuspended = true
 	err := h.daemon.Stop(h.t.Context(), h.o.Cluster)
 	removal := err == nil && h.locked == ""
-	if errors.Is(err, web.ErrNotFound) {
+	if errors.Is(err, api.ErrNotFound) {
 		removal, err = false, h.daemon.StopUpgrade(h.t.Context(), h.o.Cluster)
 	}
 	h.with(func() {
-		if !h.dead && (errors.Is(err, web.ErrNotFound) || h.succeeds(err)) {
+		if !h.dead && (errors.Is(err, api.ErrNotFound) || h.succeeds(err)) {
 			if h.noteStop(s); !removal {
 				h.voidOrders(s.cause)
 			}
@@ -282,7 +283,7 @@ func (h *history) loseNode() {
 
 func (h *history) lose(b *box) {
 	h.with(func() {
-		if b.up() && !b.k.Ours && slices.Contains([]rollout.State{"", rollout.Upgraded}, h.records[b.Name].State) {
+		if b.up() && !b.k.Ours && slices.Contains([]lifecycle.State{"", lifecycle.Upgraded}, h.records[b.Name].State) {
 			b.away, h.will.died[b] = true, b.boot
 			h.will.since[objection{isDead, b.Name}] = time.Now()
 		}

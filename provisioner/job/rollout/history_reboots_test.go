@@ -7,6 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // This file counts the reboots of automatic work by machine (I7). It does not read the daemon's count.
@@ -49,7 +50,7 @@ func (h *history) judgeReboot(b *box) {
 
 // noteAttempt notes what the daemon may count, because it cannot know whether a node will follow the order.
 func (h *history) noteAttempt(r rollout.Record) {
-	if (r.Step == "installing" || r.State == rollout.Rebooting) && h.isAutomatic() {
+	if (r.Step == "installing" || r.State == lifecycle.Rebooting) && h.isAutomatic() {
 		h.will.reboots = append(h.will.reboots, reboot{h.boxes[r.Node], time.Now(), r.Run, false})
 	}
 }

@@ -10,9 +10,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // withDaemon plays a story with a daemon, three control planes and two workers at v1.13.4. The oracles of a history judge it too.
@@ -76,7 +78,7 @@ func TestI19ACommitAloneHealsAFailedUpgrade(t *testing.T) {
 				h.with(func() { b.fault = tt.fault })
 				h.commitTalos(tt.bad)
 				failed := h.run.ID
-				if h.records[tt.node].State != rollout.Failed || b.k.Ours == (tt.fault == drainStuck) || h.boxes["w-1"].version != tt.bad {
+				if h.records[tt.node].State != lifecycle.Failed || b.k.Ours == (tt.fault == drainStuck) || h.boxes["w-1"].version != tt.bad {
 					t.Fatalf("the upgrade has not failed on %s: %+v", tt.node, h.records)
 				}
 				h.with(func() { b.fault, b.flips = noFault, func(b *box) { b.unready = false } }) // the version was the cause
@@ -111,11 +113,11 @@ func TestOnlyAnOperatorDowngradesAfterOtherReverts(t *testing.T) {
 				h.commitTalos(tt.bad)
 				ahead := h.boxes["w-1"].version
 				h.commitTalos(tt.later)
-				want := []string{web.BlockerRolloutBlocked + " " + string(rollout.CodeDowngrade)}
+				want := []string{api.BlockerRolloutBlocked + " " + string(finding.CodeDowngrade)}
 				if got := h.blockers(); !slices.Equal(got, want) || h.boxes["w-1"].version != ahead || h.boxes["w-2"].k.Ours {
 					t.Fatalf("the blockers are %q, w-1 runs %s, and w-2 is cordoned: %t", got, h.boxes["w-1"].version, h.boxes["w-2"].k.Ours)
 				}
-				h.ask(web.UpgradeRequest{Downgrade: true})
+				h.ask(api.UpgradeRequest{Downgrade: true})
 				h.pause(time.Minute)
 				h.settle()
 				if h.judgeEnd(); len(h.blockers()) > 0 {
@@ -142,7 +144,7 @@ func TestI14AWithdrawnUpgradeUncordonsOnlyAHealthyNodeThatNobodyHolds(t *testing
 				h.with(func() { b.fault = tt.fault })
 				h.commitTalos("v1.13.9")
 				h.with(func() { b.Held = tt.held })
-				if h.commitTalos("v1.13.4"); h.unfinished() || !b.k.Ours || !slices.Contains(h.blockers(), web.BlockerCordoned+" ") {
+				if h.commitTalos("v1.13.4"); h.unfinished() || !b.k.Ours || !slices.Contains(h.blockers(), api.BlockerCordoned+" ") {
 					t.Fatalf("unfinished: %t, cordoned: %t, blockers: %q", h.unfinished(), b.k.Ours, h.blockers())
 				}
 				h.repair(b)
@@ -172,7 +174,7 @@ func TestI19AStoppedUpgradeDoesNotEndWhileItsNodeWouldBootTheWithdrawnVersion(t 
 		h.with(func() { b.fault = neverReboots })
 		next.TalosVersion = "v1.13.9"
 		h.commit(next)
-		h.await(func() bool { return h.records["w-1"].State == rollout.Rebooting })
+		h.await(func() bool { return h.records["w-1"].State == lifecycle.Rebooting })
 		h.stop()
 		h.commit(former)
 		if h.pause(time.Hour); !h.unfinished() {

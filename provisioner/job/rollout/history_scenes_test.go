@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/maintenance"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // scenes are sequences of acts that depend on the state of a rollout, so that chance would hardly produce them. Each history
@@ -76,7 +76,7 @@ func (h *history) takeBack() {
 	}
 	h.abandon()
 	h.await(func() bool { return h.boxWith(func(b *box) bool { return !b.up() }) == nil })
-	h.ask(web.UpgradeRequest{To: declared[0].values[slices.Index(declared[0].values, bad)-1], Downgrade: true})
+	h.ask(api.UpgradeRequest{To: declared[0].values[slices.Index(declared[0].values, bad)-1], Downgrade: true})
 	h.pause(time.Second)
 	h.await(h.isIdle)
 }
@@ -144,7 +144,7 @@ func (h *history) flap() {
 // continueWithout is a person who gives up a node in the middle of its turn.
 func (h *history) continueWithout() {
 	if b := h.boxWith(func(b *box) bool { return b.k.Ours }); b != nil && h.unfinished() && !h.will.active {
-		h.ask(web.UpgradeRequest{Continue: true, Exclude: b.Name})
+		h.ask(api.UpgradeRequest{Continue: true, Exclude: b.Name})
 	}
 }
 

@@ -16,10 +16,11 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // history is what happens to one cluster.
@@ -50,7 +51,7 @@ var acts = []struct {
 }{
 	{"a commit", 4, (*history).commitAny},
 	{"a revert", 2, func(h *history) { h.commit(h.commits[max(len(h.commits)-2, 0)]) }},
-	{"a reboot", 2, func(h *history) { h.ask(web.UpgradeRequest{Reboot: true}) }},
+	{"a reboot", 2, func(h *history) { h.ask(api.UpgradeRequest{Reboot: true}) }},
 	{"a removal", 1, (*history).remove},
 	{"a hold", 2, func(h *history) { h.with(func() { h.anyBox().Held = "mei holds it" }) }},
 	{"a release", 3, (*history).release},
@@ -281,7 +282,7 @@ func (h *history) breakHook() {
 
 func (h *history) remove() {
 	h.removes = true
-	if _, err := h.daemon.StartRemoval(h.t.Context(), web.RemovalRequest{Cluster: h.o.Cluster, Node: "w-1"}); err != nil {
+	if _, err := h.daemon.StartRemoval(h.t.Context(), api.RemovalRequest{Cluster: h.o.Cluster, Node: "w-1"}); err != nil {
 		h.note("refused: " + err.Error())
 	}
 }
@@ -293,7 +294,7 @@ func (h *history) isLeaving() bool {
 // attend repairs the nodes that have failed, and continues what has stopped.
 func (h *history) attend() {
 	for name, r := range h.records {
-		if b := h.boxes[name]; b != nil && r.State == rollout.Failed {
+		if b := h.boxes[name]; b != nil && r.State == lifecycle.Failed {
 			h.repair(b)
 		}
 	}
@@ -301,10 +302,10 @@ func (h *history) attend() {
 	case h.unfinished() && slices.ContainsFunc(h.o.Canary, func(name string) bool { return slices.Contains(h.run.Excluded, name) }):
 		// The remedy of the plan is another canary.
 		if b := h.boxWith(func(b *box) bool { return !slices.Contains(h.run.Excluded, b.Name) }); b != nil {
-			h.ask(web.UpgradeRequest{Continue: true, Canary: b.Name})
+			h.ask(api.UpgradeRequest{Continue: true, Canary: b.Name})
 		}
 	case h.unfinished():
-		h.ask(web.UpgradeRequest{Continue: true})
+		h.ask(api.UpgradeRequest{Continue: true})
 	case h.isLeaving():
 		h.remove()
 	}

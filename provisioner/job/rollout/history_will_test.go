@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // This file compares each change of a node with what people have approved and stopped (I18, I19). It reads neither the
@@ -191,7 +192,7 @@ func (h *history) isGivenUp(b *box, j *job) bool {
 	if j.request.Exclude == b.Name {
 		return true
 	}
-	broken := h.records[b.Name].State == rollout.Failed && !h.will.turns[b.Name].committed.IsZero()
+	broken := h.records[b.Name].State == lifecycle.Failed && !h.will.turns[b.Name].committed.IsZero()
 	return broken && h.will.orders[tagOf(j.request)] != nil && slices.Contains(j.excludedByGit, b.Name)
 }
 
@@ -207,21 +208,21 @@ func (h *history) noteTurn(r rollout.Record) {
 	if r.Repair && (h.will.failedChange[r.Node] || h.revertsInterruptedUpgrade(r)) {
 		h.will.repairRun = r.Run
 	}
-	if r.State == rollout.Upgraded {
+	if r.State == lifecycle.Upgraded {
 		delete(h.will.unconfirmed, h.boxes[r.Node])
-	} else if r.State == rollout.Rebooting && h.run.Software == rollout.SoftwareTalos {
+	} else if r.State == lifecycle.Rebooting && h.run.Software == rollout.SoftwareTalos {
 		h.will.unconfirmed[h.boxes[r.Node]] = r
 	}
-	if r.Disruption == rollout.DisruptionRemoval && r.State == rollout.Failed {
+	if r.Disruption == rollout.DisruptionRemoval && r.State == lifecycle.Failed {
 		h.will.mayBeSuspended = true
 	}
-	if r.State == rollout.Failed || r.State == rollout.Upgraded {
-		h.will.failedChange[r.Node] = r.State == rollout.Failed && (r.Config != "" || h.run.Software == rollout.SoftwareTalos)
+	if r.State == lifecycle.Failed || r.State == lifecycle.Upgraded {
+		h.will.failedChange[r.Node] = r.State == lifecycle.Failed && (r.Config != "" || h.run.Software == rollout.SoftwareTalos)
 	}
 	switch t := h.will.turns[r.Node]; {
 	case startsTurn(h.lastEvent()):
 		h.will.turns[r.Node] = turn{began: time.Now()}
-	case t.committed.IsZero() && (r.Step == "installing" || r.State == rollout.Upgrading):
+	case t.committed.IsZero() && (r.Step == "installing" || r.State == lifecycle.Upgrading):
 		t.committed = time.Now()
 		h.will.turns[r.Node] = t
 	}

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -21,8 +22,8 @@ type BegunHook struct {
 }
 
 // hookFinding returns the finding for a step that failed.
-func (r *Runner) hookFinding(failed *guard.HookError) Finding {
-	return Find(CodeHookFailed, failed.Node, "%v", failed).in(r.o.Cluster)
+func (r *Runner) hookFinding(failed *guard.HookError) finding.Finding {
+	return finding.Find(finding.CodeHookFailed, failed.Node, "%v", failed).About(r.o.Cluster, "")
 }
 
 // hookLedger keeps the begun hooks in the run.
@@ -73,23 +74,23 @@ func (r *Runner) runBeforeHooks(ctx context.Context, node string, record Record)
 	if err := r.hold(ctx, []Record{record}, f); err != nil {
 		return err
 	}
-	return Parked(r.o.Cluster, []Finding{f})
+	return Parked(r.o.Cluster, []finding.Finding{f})
 }
 
 // runAfterHooks runs the step "after" of each hook that was begun around a node. With an empty name, it does so for all
 // hooks that are left. If a step fails, the hook stays begun, and the step runs again at the end.
-func (r *Runner) runAfterHooks(ctx context.Context, node string) (failures []Finding, err error) {
+func (r *Runner) runAfterHooks(ctx context.Context, node string) (failures []finding.Finding, err error) {
 	err = guard.After(ctx, r.o.Custom, hookLedger{r}, node, func(failed *guard.HookError) error {
 		f := r.hookFinding(failed)
 		failures = append(failures, f)
-		return r.publish(ctx, store.Event{Run: r.currentRun().ID, Cluster: r.o.Cluster, State: string(Failed), Message: "a hook failed afterwards", Error: f.Text, Hint: f.Hint})
+		return r.publish(ctx, store.Event{Run: r.currentRun().ID, Cluster: r.o.Cluster, State: string(lifecycle.Failed), Message: "a hook failed afterwards", Error: f.Text, Hint: f.Hint})
 	})
 	return failures, err
 }
 
 // endHooks runs the steps "after" that are left at the end of a run. The run fails if one of them fails. ended is the error
 // of the run so far.
-func (r *Runner) endHooks(ctx context.Context, ended error) ([]Finding, error) {
+func (r *Runner) endHooks(ctx context.Context, ended error) ([]finding.Finding, error) {
 	failures, err := r.runAfterHooks(ctx, "")
 	if err == nil && len(failures) > 0 {
 		err = fmt.Errorf("cluster %s: %w: %s", r.o.Cluster, ErrHook, textOf(failures))
@@ -126,14 +127,14 @@ func (r *Runner) publish(ctx context.Context, e store.Event) error {
 
 // hold stores in the records of untouched nodes why the upgrade stopped. The record of a touched node must not change,
 // because --continue needs it. The error of the run has the reason too.
-func (r *Runner) hold(ctx context.Context, nodes []Record, why Finding) error {
+func (r *Runner) hold(ctx context.Context, nodes []Record, why finding.Finding) error {
 	for _, record := range nodes {
 		if record.touched() {
 			continue
 		}
 		n := node{r: r, record: record}
 		err := n.update(ctx, func(r *Record) {
-			r.State, r.Step, r.Message, r.Error, r.Hint = Held, "", ErrParked.Error(), why.Text, why.Hint
+			r.State, r.Step, r.Message, r.Error, r.Hint = lifecycle.Held, "", ErrParked.Error(), why.Text, why.Hint
 		})
 		if err != nil {
 			return err

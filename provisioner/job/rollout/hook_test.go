@@ -10,6 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 )
 
 func TestHooksAreRunAroundTheUpgradeAndEachNode(t *testing.T) {
@@ -45,7 +47,7 @@ func TestAHookThatFailsBeforeTouchesNothing(t *testing.T) {
 			if !errors.Is(err, rollout.ErrParked) || !strings.Contains(err.Error(), "failed: no such cluster") {
 				t.Fatal(err)
 			}
-			if len(result.Findings) != 1 || result.Findings[0].Code != rollout.CodeHookFailed || !strings.Contains(result.Findings[0].Hint, "--cluster prod") {
+			if len(result.Findings) != 1 || result.Findings[0].Code != finding.CodeHookFailed || !strings.Contains(result.Findings[0].Hint, "--cluster prod") {
 				t.Errorf("%+v", result.Findings)
 			}
 			if touched := w.touchedNodes(); len(touched) > 0 || len(h.left()) > 0 || len(w.run.Begun) > 0 {
@@ -81,7 +83,7 @@ func TestAHookThatFailsAfterwardsFailsTheRunAndNothingElse(t *testing.T) {
 				t.Fatal(err)
 			}
 			w.upgradedTo("v1.13.9")
-			if len(result.Findings) != 1 || result.Findings[0].Code != rollout.CodeHookFailed || !w.run.Finished.IsZero() {
+			if len(result.Findings) != 1 || result.Findings[0].Code != finding.CodeHookFailed || !w.run.Finished.IsZero() {
 				t.Errorf("%+v %+v", result.Findings, w.run)
 			}
 			if told := w.told("", "a hook failed afterwards"); len(told) == 0 || told[0].State != "Failed" || told[0].Error == "" {
@@ -99,7 +101,7 @@ func TestAHookThatFailsAfterwardsFailsTheRunAndNothingElse(t *testing.T) {
 // unwatched has no checks.
 type unwatched struct{ *habits }
 
-func (unwatched) Look(context.Context, []string) []rollout.Checked { return nil }
+func (unwatched) Look(context.Context, []string) []guard.Checked { return nil }
 
 func TestHooksEndAlsoWhenANodeFails(t *testing.T) {
 	t.Parallel()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -47,9 +48,9 @@ func (n *node) runInstaller(ctx context.Context) (transition, error) {
 		case err != nil:
 			return transition{}, err
 		case n.hasBootedInstallation(before):
-			return transition{State: Verifying, Message: "already rebooted"}, nil
+			return transition{State: lifecycle.Verifying, Message: "already rebooted"}, nil
 		case n.record.wasReinstalled(before):
-			return transition{State: Verifying, Message: "it was reinstalled with " + before.Version}, nil
+			return transition{State: lifecycle.Verifying, Message: "it was reinstalled with " + before.Version}, nil
 		}
 		if n.record.API == talos.Legacy {
 			if err := n.readyToGoDown(ctx); err != nil {
@@ -186,18 +187,18 @@ func (n *node) installOnce(run context.Context) (transition, error) {
 	case errors.As(err, new(*failure)):
 		return transition{}, err
 	case errors.Is(err, talos.ErrNotSupported) && !legacy:
-		return transition{State: Drained, Message: "it does not support the lifecycle API", Change: func(r *Record) { r.API = talos.Legacy }}, nil
+		return transition{State: lifecycle.Drained, Message: "it does not support the lifecycle API", Change: func(r *Record) { r.API = talos.Legacy }}, nil
 	case legacy && countsAsOrdered(run, err):
 		return legacyOrdered(), nil
 	case err != nil:
 		return transition{}, fmt.Errorf("install %s on %s: %w", n.record.Image, n.record.Host, err)
 	}
-	return transition{State: Upgrading, Message: "the new boot assets are written"}, nil
+	return transition{State: lifecycle.Upgrading, Message: "the new boot assets are written"}, nil
 }
 
 // legacyOrdered follows an order of the legacy API. Only its reboot shows whether the node has accepted it.
 func legacyOrdered() transition {
-	return transition{State: Rebooting, Step: stepOrdered, Message: "installing; the node reboots automatically", Change: func(r *Record) { r.Lines = nil }}
+	return transition{State: lifecycle.Rebooting, Step: stepOrdered, Message: "installing; the node reboots automatically", Change: func(r *Record) { r.Lines = nil }}
 }
 
 // keepLine stores the last lines of the installer. Often only they say what is wrong (home-operations/tuppr#460).
@@ -231,5 +232,5 @@ func (n *node) failureWithLines(verdict Verdict, err error) *failure {
 func adviseOnFullBootPartition(s advice.Subject) string {
 	reinstall := advice.Install.Of(s.Cluster, s.Node).With("--reinstall", s.Node, "--no-drain")
 	return "its boot partition has no room for two images: choose a schematic with fewer extensions; or, when the inventory has the new version, wipe and reinstall it with " +
-		reinstall.Inline() + ", and then run " + resumeHint.For(s)
+		reinstall.Inline() + ", and then run " + finding.ResumeHint.For(s)
 }

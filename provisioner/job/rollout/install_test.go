@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -88,7 +89,7 @@ func TestAnInstallationWithAnUnknownOutcomeIsNotRepeated(t *testing.T) {
 }
 
 // unbootedFinding returns what a plan says about an installation on w-1 that has not booted.
-func (w *world) unbootedFinding(o rollout.Options) rollout.Finding {
+func (w *world) unbootedFinding(o rollout.Options) finding.Finding {
 	w.t.Helper()
 	runner, err := rollout.New(o)
 	if err != nil {
@@ -99,11 +100,11 @@ func (w *world) unbootedFinding(o rollout.Options) rollout.Finding {
 		w.t.Fatal(err)
 	}
 	for _, f := range plan.All() {
-		if f.Code == rollout.CodeUnbooted && f.Node == "w-1" {
+		if f.Code == finding.CodeUnbooted && f.Node == "w-1" {
 			return f
 		}
 	}
-	return rollout.Finding{}
+	return finding.Finding{}
 }
 
 // follow does what the talosctl command in a hint does.
@@ -175,7 +176,7 @@ func TestANodeWithAnotherUnbootedInstallationIsHeldUntilItsRemedy(t *testing.T) 
 					b.uncordon()
 				}
 				f := w.unbootedFinding(o)
-				if _, err := w.upgrade(o); !errors.Is(err, rollout.ErrHeld) || f.Blocks != rollout.ScopeNode || b.installs+b.orders > 0 {
+				if _, err := w.upgrade(o); !errors.Is(err, rollout.ErrHeld) || f.Blocks != finding.ScopeNode || b.installs+b.orders > 0 {
 					t.Fatalf("%d installations and %d reboots after %+v: %v", b.installs, b.orders, f, err)
 				}
 				w.follow(w.records["w-1"].Hint, b)
@@ -208,7 +209,7 @@ func TestAnInstallationDuringTheDrainStopsTheNodeUntilItsRemedy(t *testing.T) {
 					t.Fatalf("%d installations and %d reboots: %v", b.installs, b.orders+b.netBoots, err)
 				}
 				o.Continue = true
-				if f := w.unbootedFinding(o); f.Blocks != rollout.ScopeRun {
+				if f := w.unbootedFinding(o); f.Blocks != finding.ScopeRun {
 					t.Errorf("the plan for --continue has %+v", f)
 				}
 				w.follow(w.records["w-1"].Hint, b)
@@ -228,7 +229,7 @@ func TestEveryPlanNamesAnInstallationThatWaitsForItsReboot(t *testing.T) {
 		w := newWorld(t, 3, 1, "v1.13.4")
 		w.killAtOrder(w.options("v1.13.9"), false)
 		notes := func(what string, o rollout.Options) {
-			if f := w.unbootedFinding(o); f.Blocks != rollout.ScopeNote || !strings.Contains(f.Text, "Talos-v1.13.9.efi") {
+			if f := w.unbootedFinding(o); f.Blocks != finding.ScopeNote || !strings.Contains(f.Text, "Talos-v1.13.9.efi") {
 				t.Errorf("%s: %+v", what, f)
 			}
 		}
@@ -258,21 +259,21 @@ func TestAPlanComparesTheBootedEntryWithTheDefault(t *testing.T) {
 	for name, tt := range map[string]struct {
 		version string
 		details talos.Details
-		want    rollout.Scope
+		want    finding.Scope
 	}{
 		"the same in another case":   {"v1.13.4", talos.Details{BootedEntry: strings.ToLower(further), DefaultEntry: further}, ""},
-		"another version":            {"v1.13.4", talos.Details{BootedEntry: strings.ToLower(runs), DefaultEntry: next}, rollout.ScopeNode},
-		"a further UKI":              {"v1.13.4", talos.Details{BootedEntry: runs, DefaultEntry: further}, rollout.ScopeNode},
-		"a tag that is no version":   {"v1.13.4", talos.Details{BootedEntry: runs, DefaultEntry: "Talos-latest.efi"}, rollout.ScopeNode},
+		"another version":            {"v1.13.4", talos.Details{BootedEntry: strings.ToLower(runs), DefaultEntry: next}, finding.ScopeNode},
+		"a further UKI":              {"v1.13.4", talos.Details{BootedEntry: runs, DefaultEntry: further}, finding.ScopeNode},
+		"a tag that is no version":   {"v1.13.4", talos.Details{BootedEntry: runs, DefaultEntry: "Talos-latest.efi"}, finding.ScopeNode},
 		"booted from the network":    {"v1.13.4", talos.Details{BootedEntry: old, DefaultEntry: old}, ""},
 		"booted from a disk image":   {"v1.13.4", talos.Details{BootedEntry: runs}, ""},
 		"stale after a kexec":        {"v1.13.4", talos.Details{BootedEntry: old, DefaultEntry: runs}, ""},
-		"stale, and another version": {"v1.13.4", talos.Details{BootedEntry: old, DefaultEntry: next}, rollout.ScopeNode},
+		"stale, and another version": {"v1.13.4", talos.Details{BootedEntry: old, DefaultEntry: next}, finding.ScopeNode},
 		"no booted entry":            {"v1.13.4", talos.Details{DefaultEntry: runs}, ""},
-		"none, and another version":  {"v1.13.4", talos.Details{DefaultEntry: next}, rollout.ScopeNode},
+		"none, and another version":  {"v1.13.4", talos.Details{DefaultEntry: next}, finding.ScopeNode},
 		"left from another system":   {"v1.12.9", talos.Details{DefaultEntry: next}, ""},
 		"GRUB":                       {"v1.13.4", talos.Details{}, ""},
-		"unreadable":                 {"v1.13.4", talos.Details{BootedEntry: runs, DefaultEntryUnreadable: true}, rollout.ScopeNote},
+		"unreadable":                 {"v1.13.4", talos.Details{BootedEntry: runs, DefaultEntryUnreadable: true}, finding.ScopeNote},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 3, 1, tt.version)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -54,7 +55,7 @@ func (o *installOrder) check(ctx context.Context, seen talos.Running, d talos.De
 	case refused:
 		return &failure{verdict: VerdictUnbooted, err: errors.New(f.Text), hint: advice.Text(f.Hint)}
 	case b.needsOnlyReboot(r.Image, r.Target):
-		if o.instead = (transition{State: Upgrading, Message: b.describeReboot(r.Target)}); b.unknown {
+		if o.instead = (transition{State: lifecycle.Upgrading, Message: b.describeReboot(r.Target)}); b.unknown {
 			n.blindReboots++
 		}
 		return errNoOrderNeeded

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -83,7 +84,7 @@ func TestAnInterruptedRunGoesOn(t *testing.T) {
 		if !errors.Is(err, context.Canceled) || result.Complete || !slices.Equal(result.Cordoned(), []string{"w-1"}) {
 			t.Fatalf("%+v %v", result, err)
 		}
-		if w.locked != "" || w.run.Stopped != "it was interrupted" || w.records["w-1"].State != rollout.Rebooting {
+		if w.locked != "" || w.run.Stopped != "it was interrupted" || w.records["w-1"].State != lifecycle.Rebooting {
 			t.Errorf("%q %+v %+v", w.locked, w.run, w.records["w-1"])
 		}
 		time.Sleep(7 * 24 * time.Hour)

@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -48,7 +49,7 @@ type Drift struct {
 	// Breaks names what the change breaks in the cluster. Accepted are those of them that a person has accepted.
 	Breaks, Accepted []string
 	// Findings say why the node must not get the config, or why it could not be compared.
-	Findings []Finding
+	Findings []finding.Finding
 	// Pending are the keys that it has, but that have had no effect yet. Manifests is true if the run must apply them because of it.
 	Pending   []machineconfig.Pending
 	Manifests bool
@@ -98,12 +99,12 @@ type configChange struct {
 var configChecks = []nodeCheck{checkPresence, checkDrift, checkNotCompared, checkNewImages, noteUnbooted, checkKubernetesNode, checkConvergence, checkEndpoint, checkRepair}
 
 // checkDrift gives a node that needs a reboot one stop, at the version that it runs.
-func checkDrift(p planner, m Machine, n *PlanNode) []Finding {
+func checkDrift(p planner, m Machine, n *PlanNode) []finding.Finding {
 	if n.TargetSchematic = m.Running.Schematic; m.Drift.Reboot {
 		n.Stops = append(n.Stops, n.Version)
 	}
 	if i := slices.IndexFunc(p.Machines, func(o Machine) bool { return m.Drift.NewHost != "" && o.Host == m.Drift.NewHost }); i >= 0 {
-		return append(slices.Clone(m.Drift.Findings), Find(CodeAddressTaken, m.Name, "its new address %s belongs to %s", m.Drift.NewHost, p.Machines[i].Name))
+		return append(slices.Clone(m.Drift.Findings), finding.Find(finding.CodeAddressTaken, m.Name, "its new address %s belongs to %s", m.Drift.NewHost, p.Machines[i].Name))
 	}
 	return m.Drift.Findings
 }

@@ -7,12 +7,13 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 )
 
 // breakingFindings refuses the breaking changes that nobody has accepted. It is one finding for all nodes, so that
 // its flag is complete: only a control plane has the issuer.
-func breakingFindings(plan Plan) []Finding {
+func breakingFindings(plan Plan) []finding.Finding {
 	var all, harms []string
 	refused := map[string][]string{}
 	for _, n := range slices.Concat(plan.with(ActionUpgrade), plan.with(ActionResume)) {
@@ -38,9 +39,9 @@ func breakingFindings(plan Plan) []Finding {
 	if len(harms) == 0 {
 		return nil
 	}
-	f := Find(CodeConfigBreaking, "", "the change is breaking: %s", strings.Join(harms, "; "))
+	f := finding.Find(finding.CodeConfigBreaking, "", "the change is breaking: %s", strings.Join(harms, "; "))
 	f.Hint = "revert it, or accept it with " + advice.ConfigApply.Of(plan.Cluster).With("--allow-breaking", strings.Join(all, ",")).Inline() + "; the daemon never makes such a change"
-	return []Finding{f}
+	return []finding.Finding{f}
 }
 
 // withBreaking adds the accepted breaking changes of a node to the changes that its approval names.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // ComponentManifests is the task in which a control plane brings the objects that Talos keeps in Kubernetes up to date.
@@ -42,11 +44,11 @@ func (k configChange) withManifests(plan *Plan, tasks []Task) []Task {
 		return tasks
 	}
 	n := &plan.Nodes[i]
-	if last := n.machine.Last; last.Component == ComponentManifests && last.State == Upgraded {
+	if last := n.machine.Last; last.Component == ComponentManifests && last.State == lifecycle.Upgraded {
 		return tasks
 	}
 	if why := k.againstManifests(*plan); why != "" {
-		plan.Findings = append(plan.Findings, Find(CodeManifestsSkipped, "", "the manifests are not applied, because %s", why))
+		plan.Findings = append(plan.Findings, finding.Find(finding.CodeManifestsSkipped, "", "the manifests are not applied, because %s", why))
 		return tasks
 	}
 	step := k.planStep(n, ComponentManifests)
@@ -105,7 +107,7 @@ func (n *node) explainManifestFault(ctx context.Context, f *failure) {
 	f.err = fmt.Errorf("%w%s", f.err, fault.Quote())
 	switch {
 	case n.record.Config == "": // an upgrade of Kubernetes has no way back
-		f.hint = advice.Format("fix the pod's error, and run %s", resumeHint)
+		f.hint = advice.Format("fix the pod's error, and run %s", finding.ResumeHint)
 	case n.r.o.Rotation != nil: // a revert would delete secrets that the nodes have
 		f.hint = advice.Format("fix the pod's error, and run %s", advice.Rotate.OnCluster())
 	default:

@@ -5,10 +5,11 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 // observerFindings says what try mode will not check (I21), and warns of an order that may fail.
-func (k configChange) observerFindings(plan Plan) (found []Finding) {
+func (k configChange) observerFindings(plan Plan) (found []finding.Finding) {
 	keysOf := func(observer machineconfig.Observer, role string) (paths []string) {
 		for _, n := range plan.with(ActionUpgrade) {
 			if role == "" || n.Role == role {
@@ -18,10 +19,10 @@ func (k configChange) observerFindings(plan Plan) (found []Finding) {
 		return slices.Compact(slices.Sorted(slices.Values(paths)))
 	}
 	if paths := keysOf(machineconfig.NotVerified, ""); len(paths) > 0 && !k.isVerifiedByRotation(plan) {
-		found = append(found, Find(CodeNotVerified, "", "the effect of these keys is not verified: %s", strings.Join(paths, ", ")))
+		found = append(found, finding.Find(finding.CodeNotVerified, "", "the effect of these keys is not verified: %s", strings.Join(paths, ", ")))
 	}
 	if paths := keysOf(machineconfig.ObserveManifests, ControlPlane); len(paths) > 0 && len(keysOf(machineconfig.ObserveKubelet, Worker)) > 0 {
-		found = append(found, Find(CodeTwoCommits, "", "the workers' kubelets change before the control planes get %s", strings.Join(paths, ", ")))
+		found = append(found, finding.Find(finding.CodeTwoCommits, "", "the workers' kubelets change before the control planes get %s", strings.Join(paths, ", ")))
 	}
 	return found
 }

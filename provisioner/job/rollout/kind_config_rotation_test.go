@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -126,7 +126,7 @@ func TestAPassChangesNoNodeWhileAMemberWouldMissIt(t *testing.T) {
 			c.boxes["w-1"].away, o.Exclude = true, []string{"w-1"}
 		},
 		"not in the inventory": func(c *passConfigs, _ *rollout.Options) {
-			c.strangers = []guard.KubernetesNode{{Name: "other", Addresses: []string{"10.0.9.9"}, Ready: true}}
+			c.strangers = []workloads.KubernetesNode{{Name: "other", Addresses: []string{"10.0.9.9"}, Ready: true}}
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -5,11 +5,12 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 // checkScheduling makes a change of labels or taints breaking if it leaves a workload without a node. Running pods stay, so no
 // probe would notice that before the next drain.
-func (k configChange) checkScheduling(ctx context.Context, s Survey) []Finding {
+func (k configChange) checkScheduling(ctx context.Context, s Survey) []finding.Finding {
 	changes := map[string]scheduling.Change{}
 
 	for _, m := range s.Machines {
@@ -25,7 +26,7 @@ func (k configChange) checkScheduling(ctx context.Context, s Survey) []Finding {
 
 	stranded, err := api.FindStranded(ctx, changes)
 	if err != nil {
-		return []Finding{Find(CodeNotVerified, "", "it is not verified that each workload keeps a node: %v", err)}
+		return []finding.Finding{finding.Find(finding.CodeNotVerified, "", "it is not verified that each workload keeps a node: %v", err)}
 	}
 
 	if len(stranded) == 0 {
@@ -38,10 +39,10 @@ func (k configChange) checkScheduling(ctx context.Context, s Survey) []Finding {
 		}
 	}
 
-	f := Find(CodeDowntime, "", "%s", workloads.DescribeStranded(stranded))
+	f := finding.Find(finding.CodeDowntime, "", "%s", workloads.DescribeStranded(stranded))
 	f.Hint = "add the new label beside the old one, or the toleration, and change the workloads first"
 
-	return []Finding{f}
+	return []finding.Finding{f}
 }
 
 func (d *Drift) breakScheduling() {

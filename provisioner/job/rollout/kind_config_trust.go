@@ -8,15 +8,16 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // checkTrust finds what forbids a change of the cluster's CAs, keys or tokens, and stores in the survey which role must go first.
-func (k configChange) checkTrust(ctx context.Context, s *Survey) []Finding {
+func (k configChange) checkTrust(ctx context.Context, s *Survey) []finding.Finding {
 	if !slices.ContainsFunc(s.Machines, func(m Machine) bool { return m.Drift.NewHoldings != nil }) {
 		return nil
 	}
-	var found []Finding
+	var found []finding.Finding
 	members, inStep := make([]rotation.Member, 0, len(s.Machines)), k.r.o.Rotation != nil
 	for i := range s.Machines {
 		m := &s.Machines[i]
@@ -24,10 +25,10 @@ func (k configChange) checkTrust(ctx context.Context, s *Survey) []Finding {
 		leftOut := k.r.o.Excludes(*m) || m.Held != ""
 		switch {
 		case err != nil && leftOut, errors.Is(err, errNoConfig):
-			found = append(found, Find(CodeMemberLeftOut, m.Name, "the cluster's secrets change, and it is not known what this member accepts: %v", err))
+			found = append(found, finding.Find(finding.CodeMemberLeftOut, m.Name, "the cluster's secrets change, and it is not known what this member accepts: %v", err))
 		case err != nil: // it is in its turn, or the plan says why it was not compared
 		case inStep && leftOut && !m.InFlight:
-			found = append(found, Find(CodeMemberLeftOut, m.Name, "it is held or excluded, and every member must get each pass of a rotation"))
+			found = append(found, finding.Find(finding.CodeMemberLeftOut, m.Name, "it is held or excluded, and every member must get each pass of a rotation"))
 		default:
 			members = append(members, member)
 		}
@@ -37,7 +38,7 @@ func (k configChange) checkTrust(ctx context.Context, s *Survey) []Finding {
 	}
 	for _, stranger := range s.Strangers {
 		if !slices.ContainsFunc(s.Machines, func(m Machine) bool { return slices.Contains(stranger.Addresses, m.Host) }) {
-			found = append(found, Find(CodeMemberLeftOut, "", "the cluster's secrets change, and the Node %s is not in the inventory", stranger.Name))
+			found = append(found, finding.Find(finding.CodeMemberLeftOut, "", "the cluster's secrets change, and the Node %s is not in the inventory", stranger.Name))
 		}
 	}
 	if rotation.Switches(members, rotation.KubernetesCA) {
@@ -47,8 +48,8 @@ func (k configChange) checkTrust(ctx context.Context, s *Survey) []Finding {
 		}
 	}
 	workersFirst, err := rotation.Order(members, inStep && k.r.o.Rotation.Unissued())
-	if refused := slices.ContainsFunc(s.Machines, func(m Machine) bool { return hasCode(m.Drift.Findings, CodeConfigForbidden) }); err != nil && !refused {
-		f := Find(CodeConfigForbidden, "", "%v", err)
+	if refused := slices.ContainsFunc(s.Machines, func(m Machine) bool { return hasCode(m.Drift.Findings, finding.CodeConfigForbidden) }); err != nil && !refused {
+		f := finding.Find(finding.CodeConfigForbidden, "", "%v", err)
 		f.Hint = "take that step first, or let " + advice.Rotate.Of(k.r.o.Cluster).Inline() + " take all of them"
 		found = append(found, f)
 	}
@@ -67,8 +68,8 @@ func (r *Runner) excuseOtherCA(seen talos.Running) talos.Running {
 	return seen
 }
 
-func hasCode(found []Finding, code Code) bool {
-	return slices.ContainsFunc(found, func(f Finding) bool { return f.Code == code })
+func hasCode(found []finding.Finding, code finding.Code) bool {
+	return slices.ContainsFunc(found, func(f finding.Finding) bool { return f.Code == code })
 }
 
 // isRefusedByTrustd matches what a worker reports between the new token of the control planes and its own. Only its turn cures that.

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -20,16 +22,16 @@ const componentEtcd = "etcd"
 var defragChecks = []nodeCheck{checkPresence, checkDefragmented, checkRepair}
 
 // checkDefragmented gives a task to a control plane that this run has not defragmented yet.
-func checkDefragmented(p planner, m Machine, n *PlanNode) []Finding {
-	if n.TargetSchematic = m.Running.Schematic; !m.Running.Reached || m.Last.State == Upgraded {
+func checkDefragmented(p planner, m Machine, n *PlanNode) []finding.Finding {
+	if n.TargetSchematic = m.Running.Schematic; !m.Running.Reached || m.Last.State == lifecycle.Upgraded {
 		return nil
 	}
 	n.Components = []string{componentEtcd}
-	f := Find(CodeEtcdSize, m.Name, "its etcd database has %s", p.database(m.Name))
+	f := finding.Find(finding.CodeEtcdSize, m.Name, "its etcd database has %s", p.database(m.Name))
 	if f.Hint = ""; len(p.Etcd.Members) <= 2 {
 		f.Text += "; the Kubernetes API stalls while it is defragmented, because etcd needs this member for its quorum"
 	}
-	return []Finding{f}
+	return []finding.Finding{f}
 }
 
 func (s Survey) database(node string) verdict.Database {
@@ -51,16 +53,16 @@ func (k defragmentation) Plan(_ context.Context, s Survey) (Plan, []Task, error)
 	s.Machines, s.Strangers = slices.DeleteFunc(slices.Clone(s.Machines), func(m Machine) bool { return m.Running.Role != ControlPlane }), nil
 	for i := range s.Machines {
 		m := &s.Machines[i]
-		m.relieves = s.Etcd.NoSpace() && m.Running.Reached && m.Last.State != Upgraded && !m.InFlight
+		m.relieves = s.Etcd.NoSpace() && m.Running.Reached && m.Last.State != lifecycle.Upgraded && !m.InFlight
 		m.repair = m.relieves
 	}
 	plan := MakePlan(k.r.o, s)
-	plan.Findings = slices.DeleteFunc(withoutTwoMembers(plan.Findings), func(f Finding) bool { return f.Code == CodeEtcdSize })
+	plan.Findings = slices.DeleteFunc(withoutTwoMembers(plan.Findings), func(f finding.Finding) bool { return f.Code == finding.CodeEtcdSize })
 	switch all := s.observation().Databases(); {
 	case len(s.Machines) == 0:
-		plan.Findings = append(plan.Findings, Find(CodeEtcdUnreachable, "", "no control plane responds"))
+		plan.Findings = append(plan.Findings, finding.Find(finding.CodeEtcdUnreachable, "", "no control plane responds"))
 	case s.Etcd.NoSpace() && slices.ContainsFunc(all, verdict.Database.Full):
-		plan.Findings = append(plan.Findings, Find(CodeEtcdFull, "", "etcd has raised NOSPACE with %s", all[slices.IndexFunc(all, verdict.Database.Full)]))
+		plan.Findings = append(plan.Findings, finding.Find(finding.CodeEtcdFull, "", "etcd has raised NOSPACE with %s", all[slices.IndexFunc(all, verdict.Database.Full)]))
 	}
 	return plan, k.r.rebootTasks(plan, func(p PlanNode, r *Record) {
 		r.Disruption, r.Component, r.Message = DisruptionNone, componentEtcd, "a defragmentation of "+s.database(p.Node).String()

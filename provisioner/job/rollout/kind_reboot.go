@@ -3,6 +3,8 @@ package rollout
 import (
 	"context"
 
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -13,13 +15,13 @@ type rollingReboot struct{ r *Runner }
 var rebootChecks = []nodeCheck{checkPresence, checkRebooted, noteUnbooted, checkKubernetesNode, checkConvergence}
 
 // checkRebooted gives a node that this run has not rebooted yet one stop, at the version that it runs.
-func checkRebooted(_ planner, m Machine, n *PlanNode) []Finding {
+func checkRebooted(_ planner, m Machine, n *PlanNode) []finding.Finding {
 	n.TargetSchematic = m.Running.Schematic
 	running, known := m.version()
 	switch {
-	case !m.Running.Reached || m.Last.State == Upgraded:
+	case !m.Running.Reached || m.Last.State == lifecycle.Upgraded:
 	case !known:
-		return []Finding{Find(CodeVersionUnknown, m.Name, "it runs %q, which is not a valid Talos version", m.Running.Version)}
+		return []finding.Finding{finding.Find(finding.CodeVersionUnknown, m.Name, "it runs %q, which is not a valid Talos version", m.Running.Version)}
 	default:
 		n.Stops = append(n.Stops, running)
 	}

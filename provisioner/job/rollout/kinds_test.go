@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -55,7 +56,7 @@ func TestANewKindOfRolloutNeedsOnlyItsChangeAndOneRow(t *testing.T) {
 			t.Fatalf("the rollout ended with %v: %+v", err, result)
 		}
 		for _, n := range result.Nodes {
-			if k.trimmed[n.Node] != 1 || n.State != rollout.Upgraded || n.Message != "trimmed" {
+			if k.trimmed[n.Node] != 1 || n.State != lifecycle.Upgraded || n.Message != "trimmed" {
 				t.Errorf("%s was changed %d times, and ended as %+v", n.Node, k.trimmed[n.Node], n)
 			}
 		}

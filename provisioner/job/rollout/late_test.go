@@ -91,7 +91,7 @@ func TestTwoNodesDoNotWaitForEachOtherForEver(t *testing.T) {
 				w.withHabits(&o).sick = func([]string) bool { return sick }
 				defer time.AfterFunc(2*time.Hour, func() { w.with(w.cancel) }).Stop()
 				w.onRecord = func(r rollout.Record) {
-					if r.Node == "w-2" && r.State == rollout.Upgrading {
+					if r.Node == "w-2" && r.State == lifecycle.Upgrading {
 						sick, w.boxes["w-2"].Held = true, c.held
 					}
 				}

@@ -17,18 +17,20 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/live/clients"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/state/clusters"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // rack lets the real package cluster work on a world. It has the inventory and the state that this needs.
@@ -144,7 +146,7 @@ func (r *rack) remove(ctx context.Context, o rollout.Options, node string) error
 	r.exchange()
 	defer r.exchange()
 	r.disruption = rollout.DisruptionRemoval
-	request := web.RemovalRequest{Cluster: "prod", Node: node, ToMaintenance: r.toMaintenance, WipeDataDisks: r.wipeDataDisks}
+	request := api.RemovalRequest{Cluster: "prod", Node: node, ToMaintenance: r.toMaintenance, WipeDataDisks: r.wipeDataDisks}
 	removal, err := cluster.NewRemoval(ctx, r.clusterOptions(o), request, "mei")
 	if err != nil {
 		return err
@@ -155,7 +157,7 @@ func (r *rack) remove(ctx context.Context, o rollout.Options, node string) error
 
 // publish shows a step of a removal to the watchers of the world.
 func (r *rack) publish(e store.Event) {
-	record := rollout.Record{Node: e.Node, State: rollout.State(e.State), Message: e.Message, Disruption: r.disruption}
+	record := rollout.Record{Node: e.Node, State: lifecycle.State(e.State), Message: e.Message, Disruption: r.disruption}
 	for prefix, step := range map[string]string{"cordoning ": "cordoning", "wiping /dev": "installing", "rebooting": "ordering"} { // an event does not have the step
 		if strings.HasPrefix(e.Message, prefix) {
 			record.Step = step
@@ -208,7 +210,7 @@ func (r *rack) exchange() {
 
 // rackHooks are the hooks of the world, which must see what the removal has stored.
 type rackHooks struct {
-	rollout.Custom
+	guard.Custom
 	r *rack
 }
 
@@ -315,7 +317,7 @@ func (k rackKube) DeleteNode(ctx context.Context, node string) error {
 		if k.box(node) != nil {
 			k.blame("the Node object %s is deleted while its kubelet runs", node)
 		}
-		k.strangers = slices.DeleteFunc(k.strangers, func(n guard.KubernetesNode) bool { return n.Name == node })
+		k.strangers = slices.DeleteFunc(k.strangers, func(n workloads.KubernetesNode) bool { return n.Name == node })
 		return nil
 	})
 }

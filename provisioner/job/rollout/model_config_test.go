@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -78,7 +79,7 @@ func (c configs) Drift(ctx context.Context, node, host, _ string) rollout.Drift 
 		return nil
 	})
 	if err != nil {
-		d.Findings = []rollout.Finding{rollout.Find(rollout.CodeConfigUnknown, node, "%v", err)}
+		d.Findings = []finding.Finding{finding.Find(finding.CodeConfigUnknown, node, "%v", err)}
 	}
 	return d
 }
@@ -165,7 +166,7 @@ func TestWorkersGetAConfigSideBySideOnlyAfterOneHasKeptIt(t *testing.T) {
 		w.onRecord = func(r rollout.Record) {
 			if !r.Tried.IsZero() {
 				began[r.Node] = r.Tried
-			} else if r.State == rollout.Uncordoned {
+			} else if r.State == lifecycle.Uncordoned {
 				kept[r.Node] = time.Now()
 			}
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 )
 
 // habits is what the user of a world has added: hooks that set flags around the upgrade and around
@@ -32,8 +33,8 @@ func (w *world) withHabits(o *rollout.Options) *habits {
 
 func (*habits) ListChecks() maintenance.Checks { return nil }
 
-func (h *habits) Look(ctx context.Context, nodes []string) []rollout.Checked {
-	ceph := rollout.Checked{Check: "ceph", Patience: patience}
+func (h *habits) Look(ctx context.Context, nodes []string) []guard.Checked {
+	ceph := guard.Checked{Check: "ceph", Patience: patience}
 	ceph.Err = h.do(ctx, "Look", "", func() error {
 		h.looks = append(h.looks, nodes)
 		for flag, set := range h.flags {
@@ -46,7 +47,7 @@ func (h *habits) Look(ctx context.Context, nodes []string) []rollout.Checked {
 		}
 		return nil
 	})
-	return []rollout.Checked{{Check: "disks", Patience: patience}, ceph}
+	return []guard.Checked{{Check: "disks", Patience: patience}, ceph}
 }
 
 func (h *habits) Around(node string) []string {

@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/daemon/controllers"
 	"github.com/talos-provision/provision/provisioner/job/backup"
@@ -21,9 +22,9 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // site lets the real daemon work on a world. It stands for package cluster, which needs BMCs and a Kubernetes API.
@@ -129,7 +130,7 @@ func (s *site) Controller(i install.Inventory, onEvent func(store.Event)) (*inst
 	})
 }
 
-func (s *site) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generation, _ *install.Controller, publish func(store.Event)) (daemon.Upgrade, error) {
+func (s *site) Upgrade(_ context.Context, r api.UpgradeRequest, g source.Generation, _ *install.Controller, publish func(store.Event)) (daemon.Upgrade, error) {
 	if r.Cluster != g.Tree.Nodes[0].Cluster {
 		return nil, errors.New("the inventory has no cluster " + r.Cluster)
 	}
@@ -209,7 +210,7 @@ func policyOf(tree *inventory.Tree, leftOut []string) rollout.Policy {
 // removalHolder has the lock of the world during a removal.
 const removalHolder = "the removal"
 
-func (s *site) Removal(context.Context, web.RemovalRequest, string, source.Generation, func(store.Event)) (daemon.Removal, error) {
+func (s *site) Removal(context.Context, api.RemovalRequest, string, source.Generation, func(store.Event)) (daemon.Removal, error) {
 	j := s.newJob(nil)
 	var unfinished bool
 	if s.with(func() { unfinished = s.unfinished() }); unfinished {
@@ -226,7 +227,7 @@ type job struct {
 	w       *site
 	o       rollout.Options
 	runner  *rollout.Runner
-	request web.UpgradeRequest
+	request api.UpgradeRequest
 	// explicit means that its target is not that of git. named is the target of git that it is about.
 	explicit bool
 	named    string
@@ -283,7 +284,7 @@ func (j *job) Plan(ctx context.Context) (rollout.Plan, error) {
 
 func (j *job) Compare(ctx context.Context) (rollout.Plan, error) { return j.Plan(ctx) }
 
-func (*job) Unmanaged(context.Context) ([]web.UnmanagedMember, error) { return nil, nil }
+func (*job) Unmanaged(context.Context) ([]api.UnmanagedMember, error) { return nil, nil }
 
 func (j *job) Run(ctx context.Context, plan rollout.Plan) (rollout.Result, error) {
 	if err := cluster.Admit(plan, j.o.Continue); err != nil {
@@ -383,7 +384,7 @@ func (s upgradeStore) SaveRun(ctx context.Context, run rollout.Run) error {
 // Record writes only the beginning and the end of a turn, because each write to the state is slow.
 func (s upgradeStore) Record(ctx context.Context, r rollout.Record, e store.Event) error {
 	err := s.world.Record(ctx, r, e)
-	if err == nil && (startsTurn(e) || slices.Contains([]rollout.State{rollout.Failed, rollout.Upgraded, rollout.Pending, rollout.Held}, r.State) || e.Previous == string(rollout.Failed)) {
+	if err == nil && (startsTurn(e) || slices.Contains([]lifecycle.State{lifecycle.Failed, lifecycle.Upgraded, lifecycle.Pending, lifecycle.Held}, r.State) || e.Previous == string(lifecycle.Failed)) {
 		err = s.state.RecordUpgrade(r.Cluster, r.Node, r, e)
 	}
 	return err

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // shelf has the data disks of one machine of a rack.
@@ -138,13 +138,13 @@ func (d rackDisks) WipeDisks(ctx context.Context, host string, w talos.DiskWipe,
 }
 
 // planWipe plans the real wipe of a request for the node of the shelf.
-func (r *rack) planWipe(ctx context.Context, o rollout.Options, request web.WipeRequest) (*cluster.Wipe, web.WipePlan, error) {
+func (r *rack) planWipe(ctx context.Context, o rollout.Options, request api.WipeRequest) (*cluster.Wipe, api.WipePlan, error) {
 	r.exchange()
 	request.Cluster, request.Node = "prod", r.shelf.node
 	r.shelf.named, r.disruption = request.Disks, rollout.DisruptionNone
 	wipe, err := cluster.NewWipe(ctx, r.clusterOptions(o), request)
 	if err != nil {
-		return nil, web.WipePlan{}, err
+		return nil, api.WipePlan{}, err
 	}
 	wipe.Follow(r.newest)
 	plan, err := wipe.Plan(ctx)
@@ -155,10 +155,10 @@ func (r *rack) planWipe(ctx context.Context, o rollout.Options, request web.Wipe
 }
 
 // wipe does what an operator would: it resumes an unfinished reboot, and then runs the wipe.
-func (r *rack) wipe(ctx context.Context, o rollout.Options, request web.WipeRequest) error {
+func (r *rack) wipe(ctx context.Context, o rollout.Options, request api.WipeRequest) error {
 	defer r.exchange()
 	wipe, plan, err := r.planWipe(ctx, o, request)
-	if slices.ContainsFunc(plan.Refusals, func(o web.Obstacle) bool { return o.Code == string(cluster.CodeUnfinished) }) {
+	if slices.ContainsFunc(plan.Refusals, func(o api.Obstacle) bool { return o.Code == string(cluster.CodeUnfinished) }) {
 		if err := r.resume(ctx, o); err != nil {
 			return err
 		}
@@ -174,7 +174,7 @@ func (r *rack) wipe(ctx context.Context, o rollout.Options, request web.WipeRequ
 func (r *rack) resume(ctx context.Context, o rollout.Options) error {
 	r.shelf.named, r.disruption = nil, rollout.DisruptionReboot
 	options := r.clusterOptions(o)
-	options.Request = web.UpgradeRequest{Cluster: "prod", Continue: true}
+	options.Request = api.UpgradeRequest{Cluster: "prod", Continue: true}
 	u, err := cluster.New(ctx, options)
 	if err != nil {
 		return err

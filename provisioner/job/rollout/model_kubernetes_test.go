@@ -10,7 +10,6 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -25,7 +24,7 @@ func (k kube) Version(ctx context.Context) (version string, err error) {
 	return version, err
 }
 
-func (k kube) Nodes(ctx context.Context) (nodes []guard.KubernetesNode, err error) {
+func (k kube) Nodes(ctx context.Context) (nodes []workloads.KubernetesNode, err error) {
 	err = k.do(ctx, "Nodes", "", func() error {
 		for _, name := range slices.Sorted(maps.Keys(k.boxes)) {
 			if k.boxes[name].unregistered {

@@ -11,7 +11,7 @@ import (
 	"github.com/talos-provision/provision/bmc/bmcreport"
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -49,7 +49,7 @@ func (*world) CanBootOver(string) bool { return true }
 func (w *world) Lock(ctx context.Context, _, holder string) (func(context.Context) error, error) {
 	err := w.do(ctx, "Lock", "", func() error {
 		if w.locked != "" {
-			return fmt.Errorf("%w: %s has it", guard.ErrLocked, w.locked)
+			return fmt.Errorf("%w: %s has it", workloads.ErrLocked, w.locked)
 		}
 		w.locked = holder
 		return nil

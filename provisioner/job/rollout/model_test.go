@@ -12,7 +12,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -77,7 +77,7 @@ type box struct {
 	uuid, ownUUID         string
 	leaving               bool // its last cordon is that of a removal
 	leftCordoned          bool // a person has told a rollout to go on without it, in the middle of its turn
-	k                     guard.KubernetesNode
+	k                     workloads.KubernetesNode
 	why                   string
 	budgets               []string
 	unregistered          bool      // its kubelet registers no node
@@ -110,7 +110,7 @@ type world struct {
 	extra  []talos.Member // members that are nobody's
 	learns string         // node whose member is a learner
 	// strangers are nodes of Kubernetes that are not in the inventory.
-	strangers []guard.KubernetesNode
+	strangers []workloads.KubernetesNode
 	lag       map[string]uint64
 	broken    map[string]error // what fails by name of the call
 	locked    string
@@ -158,7 +158,7 @@ func (w *world) add(name, host, role, version string) {
 	w.boxes[name] = &box{
 		Member: rollout.Member{Name: name, Host: host}, role: role, version: version, schematic: schematicA,
 		versions: map[talos.Component]string{},
-		uuid:     "uuid-" + name, ownUUID: "uuid-" + name, k: guard.KubernetesNode{Name: "k-" + name, Addresses: []string{host}, Kubelet: "v1.34.1", Ready: true},
+		uuid:     "uuid-" + name, ownUUID: "uuid-" + name, k: workloads.KubernetesNode{Name: "k-" + name, Addresses: []string{host}, Kubelet: "v1.34.1", Ready: true},
 	}
 }
 

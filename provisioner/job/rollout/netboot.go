@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -19,14 +21,14 @@ type NetBoot interface {
 }
 
 // checkNetBoot checks that the node can be booted from the network, and keeps its data.
-func checkNetBoot(p planner, m Machine, n *PlanNode) []Finding {
+func checkNetBoot(p planner, m Machine, n *PlanNode) []finding.Finding {
 	if p.NetBoot == nil || len(n.Stops) == 0 {
 		return nil
 	}
-	var found []Finding
+	var found []finding.Finding
 	for _, stop := range n.Stops {
 		if err := p.NetBoot.May(m.Name, stop); err != nil {
-			found = append(found, Find(CodeNetBoot, m.Name, "it cannot be booted from the network: %v", err))
+			found = append(found, finding.Find(finding.CodeNetBoot, m.Name, "it cannot be booted from the network: %v", err))
 			break
 		}
 	}
@@ -34,7 +36,7 @@ func checkNetBoot(p planner, m Machine, n *PlanNode) []Finding {
 		return adviseBootMenu(found, *m.Fallback)
 	}
 	if m.Running.SystemDisk == "" {
-		found = append(found, Find(CodeNetBoot, m.Name, "it does not report the disk that Talos is installed on: a boot from the network might find no config there"))
+		found = append(found, finding.Find(finding.CodeNetBoot, m.Name, "it does not report the disk that Talos is installed on: a boot from the network might find no config there"))
 	}
 	return found
 }
@@ -116,7 +118,7 @@ func (n *node) netBooted(ctx context.Context) (transition, error) {
 		api, _ = ChooseAPI(n.record.Target, len(details.DroppedArgs()) > 0)
 	}
 	return transition{
-		State: Drained, Message: fmt.Sprintf("it runs %s from the network; its disk is unchanged", n.record.Target),
+		State: lifecycle.Drained, Message: fmt.Sprintf("it runs %s from the network; its disk is unchanged", n.record.Target),
 		Change: func(r *Record) { r.NetBooted, r.API = true, api },
 	}, nil
 }

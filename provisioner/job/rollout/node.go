@@ -51,7 +51,7 @@ type (
 )
 
 // State returns the state of the node.
-func (n *node) State() State { return n.record.State }
+func (n *node) State() lifecycle.State { return n.record.State }
 
 // Ended says whether the run has nothing more to do for the node.
 func (n *node) Ended() bool { return n.over || n.record.ended() }
@@ -89,7 +89,7 @@ func (n *node) Fail(ctx context.Context, err error) error {
 	}
 	failed := n.update(ctx, func(r *Record) {
 		r.FailedIn, r.FailedStep = r.State, r.Step
-		r.State, r.Step, r.Message = Failed, "", string(f.verdict)
+		r.State, r.Step, r.Message = lifecycle.Failed, "", string(f.verdict)
 		r.Verdict = f.verdict
 		r.Error = f.err.Error()
 		r.Reverted = errors.Is(f.err, ErrReverted)
@@ -114,22 +114,22 @@ func (n *node) retry(ctx context.Context) error {
 	}
 	switch {
 	case r.Disruption == DisruptionNone, r.Disruption == DisruptionTrial:
-		state, at = Gated, step(r.Component)
+		state, at = lifecycle.Gated, step(r.Component)
 	case r.Verdict == VerdictNeverRebooted && r.API == talos.Legacy, r.Verdict == VerdictUnanswered && r.FailedStep == string(stepInstalling):
 		// Only the node shows whether the order has written the disk. It may have, so a revert must not give the node back.
-		state, at = Drained, stepInstalling
+		state, at = lifecycle.Drained, stepInstalling
 	case (r.Verdict == VerdictWrongVersion || r.Verdict == VerdictWrongSchematic) && n.r.o.Software.kind().Version != kinds.TalosVersion:
-		state, at = Verifying, stepNone
+		state, at = lifecycle.Verifying, stepNone
 		n.acceptRunning(ctx)
-	case state == Rebooting:
+	case state == lifecycle.Rebooting:
 		at = stepOrdered
 	}
 	return n.enter(ctx, transition{State: state, Step: at, Message: "resuming the " + n.r.o.Software.kind().Noun, Change: func(r *Record) {
-		r.Repeated = r.Repeated || r.FailedIn == Rebooting || r.FailedIn == Verifying && r.Disruption == DisruptionReboot
-		r.Staged = r.Staged || r.API == talos.Legacy && state == Drained && (r.FailedIn == Rebooting || r.FailedIn == Verifying)
+		r.Repeated = r.Repeated || r.FailedIn == lifecycle.Rebooting || r.FailedIn == lifecycle.Verifying && r.Disruption == DisruptionReboot
+		r.Staged = r.Staged || r.API == talos.Legacy && state == lifecycle.Drained && (r.FailedIn == lifecycle.Rebooting || r.FailedIn == lifecycle.Verifying)
 		r.FailedIn, r.FailedStep, r.Rescued = "", "", false
 		// The node may no longer run the version that it booted from the network, so it boots from there again.
-		r.NetBooted = r.NetBooted && state != Drained
+		r.NetBooted = r.NetBooted && state != lifecycle.Drained
 	}})
 }
 
@@ -148,15 +148,15 @@ func (n *node) update(ctx context.Context, change func(*Record)) error {
 	record.Error, record.Hint, record.Verdict = "", "", ""
 	change(&record)
 	switch {
-	case record.State == Failed, record.State == Upgraded:
+	case record.State == lifecycle.Failed, record.State == lifecycle.Upgraded:
 		record.Failure = ""
-	case before.State == Failed:
+	case before.State == lifecycle.Failed:
 		record.Failure = before.Error
 	}
 	switch {
-	case record.State == Upgraded, record.State == Pending:
+	case record.State == lifecycle.Upgraded, record.State == lifecycle.Pending:
 		record.Fallback = ""
-	case record.Image != "" && (record.State == Upgrading || record.State == Rebooting):
+	case record.Image != "" && (record.State == lifecycle.Upgrading || record.State == lifecycle.Rebooting):
 		record.Fallback = cmp.Or(record.Fallback, record.From.String())
 	}
 	now := time.Now()

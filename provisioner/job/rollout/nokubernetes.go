@@ -7,7 +7,6 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
 )
 
 // NoKubernetes returns a Kubernetes for an API that is not used or cannot be reached. Its calls fail with the reason. Its
@@ -16,10 +15,10 @@ func NoKubernetes(reason error) Kubernetes { return noKubernetes{reason} }
 
 type noKubernetes struct{ err error }
 
-func (k noKubernetes) Version(context.Context) (string, error)               { return "", k.err }
-func (k noKubernetes) Nodes(context.Context) ([]guard.KubernetesNode, error) { return nil, k.err }
-func (k noKubernetes) Attached(context.Context, string) ([]string, error)    { return nil, k.err }
-func (k noKubernetes) Uncordon(context.Context, string) error                { return k.err }
+func (k noKubernetes) Version(context.Context) (string, error)                   { return "", k.err }
+func (k noKubernetes) Nodes(context.Context) ([]workloads.KubernetesNode, error) { return nil, k.err }
+func (k noKubernetes) Attached(context.Context, string) ([]string, error)        { return nil, k.err }
+func (k noKubernetes) Uncordon(context.Context, string) error                    { return k.err }
 
 func (k noKubernetes) CheckDrains(context.Context) (all, unevictable map[string][]string, err error) {
 	return nil, nil, k.err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -42,7 +43,7 @@ func (n *node) followLegacyUpgrade(ctx context.Context) (note func() error, stop
 	}
 }
 
-var stagedRetryHint = advice.Format("%s stages the upgrade, so that Talos installs it early in its next boot, when no file is open", resumeHint)
+var stagedRetryHint = advice.Format("%s stages the upgrade, so that Talos installs it early in its next boot, when no file is open", finding.ResumeHint)
 
 // explainOldImage returns the failure of a node that has rebooted, and does not run the new image.
 func (n *node) explainOldImage(ctx context.Context, result Verdict, seen talos.Running) error {
@@ -61,10 +62,10 @@ func (n *node) explainOldImage(ctx context.Context, result Verdict, seen talos.R
 		}
 	case entry != "":
 		f.err = fmt.Errorf("%w; its next boot starts %s again", f.err, entry)
-		f.hint = advice.Format("%s; then revert the version, or try it again with %s", discardHint, resumeHint)
+		f.hint = advice.Format("%s; then revert the version, or try it again with %s", finding.DiscardHint, finding.ResumeHint)
 	case suspect != "":
 		f.err = fmt.Errorf("%w; it has not come back by itself, so its next boot may start %s again", f.err, r.Target)
-		f.hint = advice.Format("%s; then revert the version, or try it again with %s", verdict.RollbackHint, resumeHint)
+		f.hint = advice.Format("%s; then revert the version, or try it again with %s", verdict.RollbackHint, finding.ResumeHint)
 	case r.API == talos.Legacy && result == VerdictRolledBack:
 		f.hint = advice.Format("either the upgrade failed before the reboot, or the new version failed to boot: the machine's console shows which; %s", stagedRetryHint)
 	}

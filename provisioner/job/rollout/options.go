@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -93,7 +94,7 @@ type Options struct {
 	MaxRaftLag uint64
 	// Parallel is how many nodes are asked at the same time. The default is 16.
 	Parallel int
-	Timeouts Timeouts
+	Timeouts guard.Timeouts
 
 	// Members lists the nodes of the cluster. It is called again during the run, because nodes come and go.
 	Members func(context.Context) ([]Member, error)
@@ -114,7 +115,7 @@ type Options struct {
 	BMC   BMC
 	Store Store
 	// Custom and Snapshots may be nil.
-	Custom    Custom
+	Custom    guard.Custom
 	Snapshots Snapshots
 	// SnapshotOptional lets the rollout go on if its snapshot fails.
 	SnapshotOptional bool
@@ -136,43 +137,9 @@ type Options struct {
 // Excludes reports whether a rollout leaves a machine out.
 func (o Options) Excludes(m Machine) bool { return m.leftOut || slices.Contains(o.Exclude, m.Name) }
 
-// Timeouts limit each phase. The comments name the defaults.
-type Timeouts struct {
-	Gate    time.Duration // until the cluster is ready for the next batch: 10 min
-	Pull    time.Duration // for the image of one installer: 15 min
-	Drain   time.Duration // for one node: 5 min
-	Install time.Duration // until the installer ends: 15 min
-	Reboot  time.Duration // from the order to a new boot ID: 20 min, because the firmware of servers is slow
-	Verify  time.Duration // from the new boot ID until the node is as it should be: 10 min
-	Call    time.Duration // for one call to a node: 15 s
-	Poll    time.Duration // between two calls: 5 s
-	// Grace is how long to wait for the effect of a reboot that may have been ordered, before it is ordered
-	// again: 90 s.
-	Grace time.Duration
-	// Try is how long a node tries a machine config before it undoes it: 4 min.
-	Try time.Duration
-	// Stable is how many looks in a row must have the same result: 3.
-	Stable int
-}
-
 const defaultParallel = 16
 
 var errNoDrain = errors.New("--no-drain does not use the Kubernetes API")
-
-func (t Timeouts) orDefaults() Timeouts {
-	t.Gate = cmp.Or(t.Gate, 10*time.Minute)
-	t.Pull = cmp.Or(t.Pull, 15*time.Minute)
-	t.Drain = cmp.Or(t.Drain, 5*time.Minute)
-	t.Install = cmp.Or(t.Install, 15*time.Minute)
-	t.Reboot = cmp.Or(t.Reboot, 20*time.Minute)
-	t.Verify = cmp.Or(t.Verify, 10*time.Minute)
-	t.Call = cmp.Or(t.Call, 15*time.Second)
-	t.Poll = cmp.Or(t.Poll, 5*time.Second)
-	t.Grace = cmp.Or(t.Grace, 90*time.Second)
-	t.Try = cmp.Or(t.Try, 4*time.Minute)
-	t.Stable = cmp.Or(t.Stable, 3)
-	return t
-}
 
 // complete fills in defaults. It returns an error if a necessary option is missing.
 func (o Options) complete() (Options, error) {
@@ -198,7 +165,7 @@ func (o Options) orDefaults() Options {
 	o.Registry = cmp.Or(o.Registry, DefaultRegistry)
 	o.MaxRaftLag = cmp.Or(o.MaxRaftLag, verdict.MaxRaftLag)
 	o.Parallel = cmp.Or(o.Parallel, defaultParallel)
-	o.Timeouts = o.Timeouts.orDefaults()
+	o.Timeouts = o.Timeouts.OrDefaults()
 	if o.Kubernetes == nil {
 		o.Kubernetes = NoKubernetes(errNoDrain)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -60,8 +61,8 @@ type PlanNode struct {
 	// Leader is true if its etcd member is the leader.
 	Leader bool `json:"leader"`
 	// Container is true if it runs in a container, and cannot reboot.
-	Container bool      `json:"container,omitempty"`
-	Findings  []Finding `json:"findings"`
+	Container bool              `json:"container,omitempty"`
+	Findings  []finding.Finding `json:"findings"`
 
 	machine Machine
 }
@@ -109,7 +110,7 @@ type Plan struct {
 	Rotation *RotationPass `json:"rotation,omitempty"`
 	Nodes    []PlanNode    `json:"nodes"`
 	// Findings concern the cluster. Each node has its own.
-	Findings []Finding `json:"findings"`
+	Findings []finding.Finding `json:"findings"`
 
 	canaries []string
 	batches  [][]string // on the way to the first stop
@@ -118,7 +119,7 @@ type Plan struct {
 }
 
 // All returns the findings of the cluster and of each node.
-func (p Plan) All() []Finding {
+func (p Plan) All() []finding.Finding {
 	found := slices.Clone(p.Findings)
 	for _, n := range p.Nodes {
 		found = append(found, n.Findings...)
@@ -127,13 +128,13 @@ func (p Plan) All() []Finding {
 }
 
 // Blocked returns the findings that forbid the whole run.
-func (p Plan) Blocked() []Finding { return blocking(p.All(), ScopeRun) }
+func (p Plan) Blocked() []finding.Finding { return blocking(p.All(), finding.ScopeRun) }
 
 // Differing names the nodes that are known to run something else than the plan asks for.
 func (p Plan) Differing() []string {
 	var names []string
 	for _, n := range p.Nodes {
-		newer := slices.ContainsFunc(n.Findings, func(f Finding) bool { return f.Code == CodeKubernetesDowngrade })
+		newer := slices.ContainsFunc(n.Findings, func(f finding.Finding) bool { return f.Code == finding.CodeKubernetesDowngrade })
 		differs := n.Version != p.Target || newer || n.runsFromNetwork() || n.TargetSchematic != "" && n.TargetSchematic != n.Schematic && !n.SchematicUnknown()
 		if p.Software.kind().Configures {
 			differs = len(n.Keys) > 0
@@ -207,7 +208,7 @@ func (p planner) plan() Plan {
 	if p.builtIn = len(p.Releases) == 0; p.builtIn {
 		p.Releases = listKnownReleases()
 	}
-	plan := Plan{Cluster: p.Cluster, Software: p.Software, Target: p.Target, Nodes: make([]PlanNode, 0, len(p.Machines)), Findings: []Finding{}, survey: p.Survey}
+	plan := Plan{Cluster: p.Cluster, Software: p.Software, Target: p.Target, Nodes: make([]PlanNode, 0, len(p.Machines)), Findings: []finding.Finding{}, survey: p.Survey}
 	for _, m := range p.Machines {
 		n := p.planNode(m)
 		if len(n.Stops) > len(plan.Stops) && n.Action != ActionExclude && p.Software.kind().Versioned() {
@@ -225,7 +226,7 @@ func (p planner) plan() Plan {
 func (p planner) planNode(m Machine) PlanNode {
 	n := PlanNode{
 		Node: m.Name, Host: m.Host, Role: m.Running.Role, Schematic: m.Running.Schematic, SecureBoot: m.SecureBoot,
-		Container: m.Running.Container, TargetSchematic: m.Schematic, Leader: p.Etcd.Leader() == m.Name, Stops: []release.Version{}, Findings: []Finding{}, machine: m,
+		Container: m.Running.Container, TargetSchematic: m.Schematic, Leader: p.Etcd.Leader() == m.Name, Stops: []release.Version{}, Findings: []finding.Finding{}, machine: m,
 	}
 	if n.TargetSchematic == "" && m.InFlight { // it may have booted a wrong one
 		n.TargetSchematic = m.Last.Schematic
@@ -246,7 +247,7 @@ func (p planner) planNode(m Machine) PlanNode {
 		n.Action, n.Findings = ActionResume, append(n.Findings, p.resumeFindings(m)...)
 		if m.Held != "" {
 			f := m.HeldFinding()
-			f.Blocks = ScopeRun // it would come first, but must not be touched
+			f.Blocks = finding.ScopeRun // it would come first, but must not be touched
 			n.Findings = append(n.Findings, f)
 		}
 		return n
@@ -260,8 +261,8 @@ func (p planner) planNode(m Machine) PlanNode {
 	}
 	switch {
 	case m.Running.Container && len(n.Stops) > 0:
-		n.Findings = append(blocking(n.Findings, ScopeRun), p.containerFinding(m)) // the others are about a reboot that will not come
-	case len(blocking(n.Findings, ScopeNode)) > 0:
+		n.Findings = append(blocking(n.Findings, finding.ScopeRun), p.containerFinding(m)) // the others are about a reboot that will not come
+	case len(blocking(n.Findings, finding.ScopeNode)) > 0:
 		n.Action = ActionHold
 	case len(n.Stops) == 0 && len(n.Keys) == 0 && len(n.Components) == 0 && !slices.ContainsFunc(n.Findings, mayHideDrift):
 		n.Action = ActionDone
@@ -271,8 +272,8 @@ func (p planner) planNode(m Machine) PlanNode {
 
 // mayHideDrift reports whether a finding leaves open that the node runs what is asked for. A node that is only not
 // ready has been compared. It still blocks the run.
-func mayHideDrift(f Finding) bool {
-	return f.Blocks == ScopeRun && !slices.Contains([]Code{CodeNotRunning, CodeNotReady, CodeNotRegistered, CodeFailing, CodeRetrying, CodeDiagnostic}, f.Code)
+func mayHideDrift(f finding.Finding) bool {
+	return f.Blocks == finding.ScopeRun && !slices.Contains([]finding.Code{finding.CodeNotRunning, finding.CodeNotReady, finding.CodeNotRegistered, finding.CodeFailing, finding.CodeRetrying, finding.CodeDiagnostic}, f.Code)
 }
 
 // minutesPerReboot is what an estimate assumes for a drain, a reboot and the gates of one node.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -12,18 +13,18 @@ func TestAnUnreadyNodeWithoutDriftIsDoneAndStillBlocksTheRun(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		spoil  func(*rollout.Machine)
-		code   rollout.Code
+		code   finding.Code
 		action rollout.Action
 	}{
-		"not Ready":      {func(m *rollout.Machine) { m.Kubernetes.Ready = false }, rollout.CodeNotReady, rollout.ActionDone},
-		"not running":    {func(m *rollout.Machine) { m.Running.Ready = false }, rollout.CodeNotRunning, rollout.ActionDone},
-		"not registered": {func(m *rollout.Machine) { m.Kubernetes = nil }, rollout.CodeNotRegistered, rollout.ActionDone},
+		"not Ready":      {func(m *rollout.Machine) { m.Kubernetes.Ready = false }, finding.CodeNotReady, rollout.ActionDone},
+		"not running":    {func(m *rollout.Machine) { m.Running.Ready = false }, finding.CodeNotRunning, rollout.ActionDone},
+		"not registered": {func(m *rollout.Machine) { m.Kubernetes = nil }, finding.CodeNotRegistered, rollout.ActionDone},
 		"with drift": {func(m *rollout.Machine) {
 			m.Kubernetes.Ready, m.Drift = false, rollout.Drift{Keys: []string{"machine.sysctls"}, Live: true}
-		}, rollout.CodeNotReady, rollout.ActionUpgrade},
+		}, finding.CodeNotReady, rollout.ActionUpgrade},
 		"not compared": {func(m *rollout.Machine) {
 			m.Running = talos.Running{Role: rollout.Worker, Err: errors.New("no route to host")}
-		}, rollout.CodeUnreachable, rollout.ActionUpgrade},
+		}, finding.CodeUnreachable, rollout.ActionUpgrade},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

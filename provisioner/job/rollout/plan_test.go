@@ -16,7 +16,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -35,7 +36,7 @@ func goodSurvey(controlPlanes, workers int, running string) rollout.Survey {
 			Schematic: schematicA, BootID: "boot-" + name, Facts: identity.Facts{UUID: "uuid-" + name}, SystemDisk: "/dev/sda",
 		}
 		m.Details.SecureBootKnown = true
-		m.Kubernetes = &guard.KubernetesNode{Name: name, Addresses: []string{m.Host}, Kubelet: "v1.34.1", Ready: true}
+		m.Kubernetes = &workloads.KubernetesNode{Name: name, Addresses: []string{m.Host}, Kubelet: "v1.34.1", Ready: true}
 		s.Machines = append(s.Machines, m)
 		if role == rollout.ControlPlane {
 			id := uint64(i + 1)
@@ -72,168 +73,168 @@ func thirdMember(s rollout.Survey, change func(*verdict.EtcdStatus)) {
 // refusals: one thing wrong each with a cluster of three control planes and two
 // workers, of which w-1 is machine 3, and the finding that it makes.
 var refusals = []struct {
-	code   rollout.Code
-	blocks rollout.Scope
+	code   finding.Code
+	blocks finding.Scope
 	node   string
 	spoil  func(*rollout.Options, *rollout.Survey)
 }{
-	{rollout.CodeHeld, rollout.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { // and switched off
+	{finding.CodeHeld, finding.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { // and switched off
 		s.Machines[3].Held, s.Machines[3].Running = "mei holds it: fans", talos.Running{Role: rollout.Worker, Err: errors.New("no route to host")}
 	}},
-	{rollout.CodeUnreachable, rollout.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { // home-operations/tuppr#410
+	{finding.CodeUnreachable, finding.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { // home-operations/tuppr#410
 		s.Machines[3].Running = talos.Running{Role: rollout.Worker, Err: errors.New("no route to host")}
 	}},
-	{rollout.CodeKernelArgsFatal, rollout.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeKernelArgsFatal, finding.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) {
 		s.Machines[3].Details.ExtraKernelArgs = []string{"talos.experimental.wipe=system"}
 	}},
-	{rollout.CodeRunsFromNetwork, rollout.ScopeNote, "w-1", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeRunsFromNetwork, finding.ScopeNote, "w-1", func(_ *rollout.Options, s *rollout.Survey) {
 		s.Machines[3].Running.Cmdline, s.Machines[3].Running.SystemDisk = "initrd=initramfs.xz", "/dev/sda"
 	}},
-	{rollout.CodeFailing, rollout.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeFailing, finding.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) {
 		s.Machines[3].Running.Failures = []talos.Failure{{Source: kubeletSpec, Attempts: 3}}
 	}},
-	{rollout.CodeRetrying, rollout.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeRetrying, finding.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) {
 		s.Machines[3].Running.Failures = []talos.Failure{{Source: kubeletSpec, Attempts: 3, Outdated: true}}
 	}},
-	{rollout.CodeDiagnostic, rollout.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeDiagnostic, finding.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) {
 		s.Machines[3].Running.Diagnostics = []talos.Diagnostic{{ID: "kubelet-csr"}}
 	}},
-	{rollout.CodeEtcdSize, rollout.ScopeNote, "cp-3", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeEtcdSize, finding.ScopeNote, "cp-3", func(_ *rollout.Options, s *rollout.Survey) {
 		s.Machines[2].Running.EtcdQuota = 1000
 		thirdMember(*s, func(v *verdict.EtcdStatus) { v.DBSize = 810 })
 	}},
-	{rollout.CodeExpires, rollout.ScopeNote, "", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeExpires, finding.ScopeNote, "", func(_ *rollout.Options, s *rollout.Survey) {
 		s.Machines[0].Running.Certificates = []talos.Certificate{{Name: "etcd CA", NotAfter: time.Now().AddDate(0, 0, 7)}}
 	}},
-	{rollout.CodeExpired, rollout.ScopeNote, "", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeExpired, finding.ScopeNote, "", func(_ *rollout.Options, s *rollout.Survey) {
 		s.Machines[0].Running.Certificates = []talos.Certificate{{Name: "etcd CA", NotAfter: time.Now().AddDate(0, 0, -7)}}
 	}},
-	{rollout.CodeContainer, rollout.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.Container = true }},
-	{rollout.CodeMaintenance, rollout.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeContainer, finding.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.Container = true }},
+	{finding.CodeMaintenance, finding.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) {
 		s.Machines[3].Running = talos.Running{State: talos.Maintenance, WrongPKI: true, Err: talos.ErrInMaintenance}
 	}},
-	{rollout.CodeWrongCluster, rollout.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeWrongCluster, finding.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) {
 		s.Machines[3].Running = talos.Running{State: talos.Configured, WrongPKI: true, Err: talos.ErrWrongPKI}
 	}},
-	{rollout.CodeAddressShared, rollout.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { // siderolabs/talos#11830
+	{finding.CodeAddressShared, finding.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { // siderolabs/talos#11830
 		s.Machines[3].Host = s.Machines[0].Host
 	}},
-	{rollout.CodeRoleUnknown, rollout.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.Role = "" }},
-	{rollout.CodeVersionUnknown, rollout.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.Version = "" }},
-	{rollout.CodeNotRunning, rollout.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.Stage = "booting" }},
-	{rollout.CodeNotRunning, rollout.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.Ready = false }},
-	{rollout.CodeNeverReady, rollout.ScopeNote, "w-1", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeRoleUnknown, finding.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.Role = "" }},
+	{finding.CodeVersionUnknown, finding.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.Version = "" }},
+	{finding.CodeNotRunning, finding.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.Stage = "booting" }},
+	{finding.CodeNotRunning, finding.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.Ready = false }},
+	{finding.CodeNeverReady, finding.ScopeNote, "w-1", func(_ *rollout.Options, s *rollout.Survey) {
 		s.Machines[3].Installing = true
 		s.Machines[3].Running.Ready = false
 		s.Machines[3].Running.Kubernetes.Ready = false
 	}},
-	{rollout.CodeDetailsUnknown, rollout.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].DetailsErr = talos.ErrNotAuthorized }},
-	{rollout.CodeDetailsUnknown, rollout.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.BootID = "" }},
-	{rollout.CodePath, rollout.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.Version = "v1.11.3" }},
-	{rollout.CodePatchFirst, rollout.ScopeNote, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.Version = "v1.12.3" }},
-	{rollout.CodePathUnknown, rollout.ScopeRun, "w-1", func(o *rollout.Options, s *rollout.Survey) {
+	{finding.CodeDetailsUnknown, finding.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].DetailsErr = talos.ErrNotAuthorized }},
+	{finding.CodeDetailsUnknown, finding.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.BootID = "" }},
+	{finding.CodePath, finding.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.Version = "v1.11.3" }},
+	{finding.CodePatchFirst, finding.ScopeNote, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.Version = "v1.12.3" }},
+	{finding.CodePathUnknown, finding.ScopeRun, "w-1", func(o *rollout.Options, s *rollout.Survey) {
 		o.Stops, o.Releases, s.Machines[3].Running.Version = true, []release.Version{{Major: 1, Minor: 13, Patch: 9}}, "v1.11.3"
 	}},
-	{rollout.CodeReleasesBuiltIn, rollout.ScopeNote, "", func(o *rollout.Options, s *rollout.Survey) {
+	{finding.CodeReleasesBuiltIn, finding.ScopeNote, "", func(o *rollout.Options, s *rollout.Survey) {
 		o.Stops, s.Machines[3].Running.Version = true, "v1.11.3"
 	}},
-	{rollout.CodeReleasesKept, rollout.ScopeNote, "", func(o *rollout.Options, s *rollout.Survey) {
+	{finding.CodeReleasesKept, finding.ScopeNote, "", func(o *rollout.Options, s *rollout.Survey) {
 		o.Releases, o.ReleasesKept = []release.Version{{Major: 1, Minor: 12, Patch: 12}}, time.Date(2026, 11, 3, 9, 0, 0, 0, time.UTC)
 		o.Stops, s.Machines[3].Running.Version = true, "v1.11.3"
 	}},
-	{rollout.CodeDowngrade, rollout.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.Version = "v1.14.1" }}, // siderolabs/omni#509
-	{rollout.CodeIncompatible, rollout.ScopeRun, "w-1", func(o *rollout.Options, _ *rollout.Survey) {
+	{finding.CodeDowngrade, finding.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.Version = "v1.14.1" }}, // siderolabs/omni#509
+	{finding.CodeIncompatible, finding.ScopeRun, "w-1", func(o *rollout.Options, _ *rollout.Survey) {
 		o.Target, o.Downgrade = release.Version{Major: 1, Minor: 11, Patch: 6}, true
 	}},
-	{rollout.CodeKubernetes, rollout.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Kubernetes.Kubelet = "v1.30.9" }},
-	{rollout.CodeKubernetes, rollout.ScopeRun, "cp-1", func(_ *rollout.Options, s *rollout.Survey) { s.Kubernetes = "v1.37.0" }},
-	{rollout.CodeKubernetesUnsure, rollout.ScopeRun, "w-1", func(o *rollout.Options, s *rollout.Survey) {
+	{finding.CodeKubernetes, finding.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Kubernetes.Kubelet = "v1.30.9" }},
+	{finding.CodeKubernetes, finding.ScopeRun, "cp-1", func(_ *rollout.Options, s *rollout.Survey) { s.Kubernetes = "v1.37.0" }},
+	{finding.CodeKubernetesUnsure, finding.ScopeRun, "w-1", func(o *rollout.Options, s *rollout.Survey) {
 		o.NoDrain, s.Kubernetes, s.Machines[3].Kubernetes = true, "", nil
 	}},
-	{rollout.CodeKubernetesAPI, rollout.ScopeRun, "", func(_ *rollout.Options, s *rollout.Survey) { s.KubernetesErr = errors.New("refused") }},
-	{rollout.CodeSchematic, rollout.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.Schematic = "" }}, // home-operations/tuppr#478
-	{rollout.CodeSchematicChanges, rollout.ScopeNote, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Schematic = schematicB }},
-	{rollout.CodeSecureBootSwitch, rollout.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].SecureBoot = true }}, // siderolabs/talos#9245
-	{rollout.CodeSecureBootSwitch, rollout.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Details.SecureBoot = true }},
-	{rollout.CodeUnbooted, rollout.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Details.DefaultEntry = "Talos-v1.13.6.efi" }},
-	{rollout.CodeSecureBootUnsure, rollout.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Details.SecureBootKnown = false }},
-	{rollout.CodeKernelArgs, rollout.ScopeNote, "w-1", func(_ *rollout.Options, s *rollout.Survey) { // siderolabs/talos#13967
+	{finding.CodeKubernetesAPI, finding.ScopeRun, "", func(_ *rollout.Options, s *rollout.Survey) { s.KubernetesErr = errors.New("refused") }},
+	{finding.CodeSchematic, finding.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Running.Schematic = "" }}, // home-operations/tuppr#478
+	{finding.CodeSchematicChanges, finding.ScopeNote, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Schematic = schematicB }},
+	{finding.CodeSecureBootSwitch, finding.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].SecureBoot = true }}, // siderolabs/talos#9245
+	{finding.CodeSecureBootSwitch, finding.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Details.SecureBoot = true }},
+	{finding.CodeUnbooted, finding.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Details.DefaultEntry = "Talos-v1.13.6.efi" }},
+	{finding.CodeSecureBootUnsure, finding.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Details.SecureBootKnown = false }},
+	{finding.CodeKernelArgs, finding.ScopeNote, "w-1", func(_ *rollout.Options, s *rollout.Survey) { // siderolabs/talos#13967
 		s.Machines[3].Details.ExtraKernelArgs = []string{"net.ifnames=0"}
 	}},
-	{rollout.CodeKernelArgsDrop, rollout.ScopeNode, "w-1", func(o *rollout.Options, s *rollout.Survey) { // siderolabs/talos#13967
+	{finding.CodeKernelArgsDrop, finding.ScopeNode, "w-1", func(o *rollout.Options, s *rollout.Survey) { // siderolabs/talos#13967
 		o.API, s.Machines[3].Details.ExtraKernelArgs = talos.Lifecycle, []string{"net.ifnames=0"}
 	}},
-	{rollout.CodeConfigRefused, rollout.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { // devantler-tech/platform#2099
+	{finding.CodeConfigRefused, finding.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { // devantler-tech/platform#2099
 		s.Machines[3].Details.ExtraKernelArgs, s.Machines[3].Details.GrubUseUKICmdline = []string{"net.ifnames=0"}, true
 	}},
-	{rollout.CodeEtcdImage, rollout.ScopeRun, "cp-1", func(o *rollout.Options, s *rollout.Survey) {
+	{finding.CodeEtcdImage, finding.ScopeRun, "cp-1", func(o *rollout.Options, s *rollout.Survey) {
 		o.Target, s.Machines[0].Details.EtcdImage = release.Version{Major: 1, Minor: 14, Patch: 1}, "registry.k8s.io/etcd:v3.5.21@sha256:00"
 	}},
-	{rollout.CodeEtcdDowngrade, rollout.ScopeRun, "cp-1", func(o *rollout.Options, s *rollout.Survey) {
+	{finding.CodeEtcdDowngrade, finding.ScopeRun, "cp-1", func(o *rollout.Options, s *rollout.Survey) {
 		o.Downgrade, s.Machines[0].Running.Version = true, "v1.14.1"
 		thirdMember(*s, func(v *verdict.EtcdStatus) { v.StorageVersion = "3.7.0" })
 	}},
-	{rollout.CodeNetBoot, rollout.ScopeNode, "w-1", func(o *rollout.Options, _ *rollout.Survey) {
+	{finding.CodeNetBoot, finding.ScopeNode, "w-1", func(o *rollout.Options, _ *rollout.Survey) {
 		o.NetBoot = noNetBoot{"w-1", errors.New("it has no BMC")}
 	}},
-	{rollout.CodeNetBoot, rollout.ScopeNode, "w-1", func(o *rollout.Options, s *rollout.Survey) {
+	{finding.CodeNetBoot, finding.ScopeNode, "w-1", func(o *rollout.Options, s *rollout.Survey) {
 		o.NetBoot, s.Machines[3].Running.SystemDisk = noNetBoot{}, ""
 	}},
-	{rollout.CodeEtcdUnreachable, rollout.ScopeRun, "", func(_ *rollout.Options, s *rollout.Survey) { s.Etcd.Err = errors.New("no quorum") }},
-	{rollout.CodeEtcdUnreachable, rollout.ScopeRun, "cp-3", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeEtcdUnreachable, finding.ScopeRun, "", func(_ *rollout.Options, s *rollout.Survey) { s.Etcd.Err = errors.New("no quorum") }},
+	{finding.CodeEtcdUnreachable, finding.ScopeRun, "cp-3", func(_ *rollout.Options, s *rollout.Survey) {
 		thirdMember(*s, func(v *verdict.EtcdStatus) { v.Err = errors.New("refused") })
 	}},
-	{rollout.CodeEtcdMembers, rollout.ScopeRun, "", func(_ *rollout.Options, s *rollout.Survey) { // siderolabs/talos#8759
+	{finding.CodeEtcdMembers, finding.ScopeRun, "", func(_ *rollout.Options, s *rollout.Survey) { // siderolabs/talos#8759
 		s.Etcd.Members = append(s.Etcd.Members, talos.Member{ID: 9, Hostname: "left-over"})
 	}},
-	{rollout.CodeEtcdMembers, rollout.ScopeRun, "", func(_ *rollout.Options, s *rollout.Survey) { s.Etcd.Members = s.Etcd.Members[:2] }}, // siderolabs/talos#5794
-	{rollout.CodeEtcdMembers, rollout.ScopeRun, "cp-3", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeEtcdMembers, finding.ScopeRun, "", func(_ *rollout.Options, s *rollout.Survey) { s.Etcd.Members = s.Etcd.Members[:2] }}, // siderolabs/talos#5794
+	{finding.CodeEtcdMembers, finding.ScopeRun, "cp-3", func(_ *rollout.Options, s *rollout.Survey) {
 		thirdMember(*s, func(v *verdict.EtcdStatus) { v.MemberID = 77 })
 	}},
-	{rollout.CodeEtcdTwo, rollout.ScopeRun, "", func(_ *rollout.Options, s *rollout.Survey) { *s = goodSurvey(2, 1, "v1.13.4") }},
-	{rollout.CodeEtcdLearner, rollout.ScopeRun, "cp-3", func(_ *rollout.Options, s *rollout.Survey) { s.Etcd.Members[2].Learner = true }}, // siderolabs/talos#9153
-	{rollout.CodeEtcdLearner, rollout.ScopeRun, "cp-3", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeEtcdTwo, finding.ScopeRun, "", func(_ *rollout.Options, s *rollout.Survey) { *s = goodSurvey(2, 1, "v1.13.4") }},
+	{finding.CodeEtcdLearner, finding.ScopeRun, "cp-3", func(_ *rollout.Options, s *rollout.Survey) { s.Etcd.Members[2].Learner = true }}, // siderolabs/talos#9153
+	{finding.CodeEtcdLearner, finding.ScopeRun, "cp-3", func(_ *rollout.Options, s *rollout.Survey) {
 		thirdMember(*s, func(v *verdict.EtcdStatus) { v.Learner = true })
 	}},
-	{rollout.CodeEtcdAlarm, rollout.ScopeRun, "cp-3", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeEtcdAlarm, finding.ScopeRun, "cp-3", func(_ *rollout.Options, s *rollout.Survey) {
 		s.Etcd.Alarms = []talos.Alarm{{MemberID: 3, Type: "NOSPACE"}}
 	}},
-	{rollout.CodeEtcdErrors, rollout.ScopeRun, "cp-3", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeEtcdErrors, finding.ScopeRun, "cp-3", func(_ *rollout.Options, s *rollout.Survey) {
 		thirdMember(*s, func(v *verdict.EtcdStatus) { v.Errors = []string{"memory"} })
 	}},
-	{rollout.CodeEtcdNoLeader, rollout.ScopeRun, "cp-3", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeEtcdNoLeader, finding.ScopeRun, "cp-3", func(_ *rollout.Options, s *rollout.Survey) {
 		thirdMember(*s, func(v *verdict.EtcdStatus) { v.Leader = 0 })
 	}},
-	{rollout.CodeEtcdLeaders, rollout.ScopeRun, "", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeEtcdLeaders, finding.ScopeRun, "", func(_ *rollout.Options, s *rollout.Survey) {
 		thirdMember(*s, func(v *verdict.EtcdStatus) { v.Leader = 3 })
 	}},
-	{rollout.CodeEtcdLag, rollout.ScopeRun, "cp-3", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeEtcdLag, finding.ScopeRun, "cp-3", func(_ *rollout.Options, s *rollout.Survey) {
 		thirdMember(*s, func(v *verdict.EtcdStatus) { v.RaftIndex = 5000 })
 	}},
-	{rollout.CodeNotRegistered, rollout.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Kubernetes = nil }},
-	{rollout.CodeNotReady, rollout.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Kubernetes.Ready = false }},
-	{rollout.CodeNodeDoubled, rollout.ScopeNote, "w-1", func(_ *rollout.Options, s *rollout.Survey) { // siderolabs/talos#10760
-		s.Strangers = []guard.KubernetesNode{{Name: "old-name", Addresses: []string{s.Machines[3].Host}}}
+	{finding.CodeNotRegistered, finding.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Kubernetes = nil }},
+	{finding.CodeNotReady, finding.ScopeRun, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Kubernetes.Ready = false }},
+	{finding.CodeNodeDoubled, finding.ScopeNote, "w-1", func(_ *rollout.Options, s *rollout.Survey) { // siderolabs/talos#10760
+		s.Strangers = []workloads.KubernetesNode{{Name: "old-name", Addresses: []string{s.Machines[3].Host}}}
 	}},
-	{rollout.CodeNodeForeign, rollout.ScopeNote, "", func(_ *rollout.Options, s *rollout.Survey) {
-		s.Strangers = []guard.KubernetesNode{{Name: "cloud-1"}}
+	{finding.CodeNodeForeign, finding.ScopeNote, "", func(_ *rollout.Options, s *rollout.Survey) {
+		s.Strangers = []workloads.KubernetesNode{{Name: "cloud-1"}}
 	}},
-	{rollout.CodeCordoned, rollout.ScopeNote, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Kubernetes.Unschedulable = true }},
-	{rollout.CodeBudget, rollout.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Unevictable = []string{"default/bare"} }},
-	{rollout.CodeBudget, rollout.ScopeNote, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Budgets = []string{"default/web"} }}, // siderolabs/talos#9882
-	{rollout.CodeServesAPI, rollout.ScopeNote, "cp-3", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[2].ServesAPI = true }},
-	{rollout.CodeSingleNode, rollout.ScopeRun, "cp-1", func(_ *rollout.Options, s *rollout.Survey) { *s = goodSurvey(1, 1, "v1.13.4") }}, // home-operations/tuppr#65
-	{rollout.CodeAccessExpires, rollout.ScopeNote, "", func(_ *rollout.Options, s *rollout.Survey) {
+	{finding.CodeCordoned, finding.ScopeNote, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Kubernetes.Unschedulable = true }},
+	{finding.CodeBudget, finding.ScopeNode, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Unevictable = []string{"default/bare"} }},
+	{finding.CodeBudget, finding.ScopeNote, "w-1", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[3].Budgets = []string{"default/web"} }}, // siderolabs/talos#9882
+	{finding.CodeServesAPI, finding.ScopeNote, "cp-3", func(_ *rollout.Options, s *rollout.Survey) { s.Machines[2].ServesAPI = true }},
+	{finding.CodeSingleNode, finding.ScopeRun, "cp-1", func(_ *rollout.Options, s *rollout.Survey) { *s = goodSurvey(1, 1, "v1.13.4") }}, // home-operations/tuppr#65
+	{finding.CodeAccessExpires, finding.ScopeNote, "", func(_ *rollout.Options, s *rollout.Survey) {
 		s.Machines[3].Access = &talos.Access{NotAfter: time.Now().Add(29 * 24 * time.Hour)}
 	}},
-	{rollout.CodeNoClientAuth, rollout.ScopeRun, "", func(_ *rollout.Options, s *rollout.Survey) { // siderolabs/talos#12870
+	{finding.CodeNoClientAuth, finding.ScopeRun, "", func(_ *rollout.Options, s *rollout.Survey) { // siderolabs/talos#12870
 		s.Machines[3].Access, s.Machines[3].Running.Version = &talos.Access{NotAfter: time.Now().Add(time.Hour)}, "v1.12.3"
 	}},
-	{rollout.CodeCanaryUnknown, rollout.ScopeRun, "w-7", func(o *rollout.Options, _ *rollout.Survey) { o.Canary = []string{"w-7"} }},
-	{rollout.CodeCanaryUnknown, rollout.ScopeRun, "w-1", func(o *rollout.Options, s *rollout.Survey) {
+	{finding.CodeCanaryUnknown, finding.ScopeRun, "w-7", func(o *rollout.Options, _ *rollout.Survey) { o.Canary = []string{"w-7"} }},
+	{finding.CodeCanaryUnknown, finding.ScopeRun, "w-1", func(o *rollout.Options, s *rollout.Survey) {
 		o.Canary, s.Machines[3].Details.SecureBoot = []string{"w-1"}, true
 	}},
-	{rollout.CodeCanaryHeld, rollout.ScopeRun, "w-1", func(o *rollout.Options, s *rollout.Survey) {
+	{finding.CodeCanaryHeld, finding.ScopeRun, "w-1", func(o *rollout.Options, s *rollout.Survey) {
 		o.Canary, s.Machines[3].Unevictable = []string{"w-1"}, []string{"default/web"}
 	}},
 }
@@ -246,19 +247,19 @@ func TestRefusals(t *testing.T) {
 			o, s := rollout.Options{Cluster: "prod", Target: version(t, "v1.13.9")}, goodSurvey(3, 2, "v1.13.4")
 			c.spoil(&o, &s)
 			plan := rollout.MakePlan(o, s)
-			at := slices.IndexFunc(plan.All(), func(f rollout.Finding) bool { return f.Code == c.code && f.Node == c.node })
+			at := slices.IndexFunc(plan.All(), func(f finding.Finding) bool { return f.Code == c.code && f.Node == c.node })
 			if at < 0 {
 				t.Fatalf("%+v", plan.All())
 			}
 			f := plan.All()[at]
-			if f.Blocks != c.blocks || f.Text == "" || f.Hint == "" || c.code == rollout.CodeNodeForeign && !strings.Contains(f.Text, "cloud-1") {
+			if f.Blocks != c.blocks || f.Text == "" || f.Hint == "" || c.code == finding.CodeNodeForeign && !strings.Contains(f.Text, "cloud-1") {
 				t.Errorf("%+v", f)
 			}
-			if blocked := slices.Contains(plan.Blocked(), f); blocked != (c.blocks == rollout.ScopeRun) {
+			if blocked := slices.Contains(plan.Blocked(), f); blocked != (c.blocks == finding.ScopeRun) {
 				t.Error("blocks the run:", blocked)
 			}
 			for _, n := range plan.Nodes {
-				if n.Node == c.node && (n.Action == rollout.ActionHold) != (c.blocks == rollout.ScopeNode || c.code == rollout.CodeCanaryUnknown || c.code == rollout.CodeCanaryHeld) {
+				if n.Node == c.node && (n.Action == rollout.ActionHold) != (c.blocks == finding.ScopeNode || c.code == finding.CodeCanaryUnknown || c.code == finding.CodeCanaryHeld) {
 					t.Error(n.Node, n.Action)
 				}
 			}
@@ -302,45 +303,45 @@ func TestTheEtcdOfTheMachineConfig(t *testing.T) {
 // Every code has a test and a hint.
 func TestEveryCodeIsTested(t *testing.T) {
 	t.Parallel()
-	tested := map[rollout.Code]bool{
+	tested := map[finding.Code]bool{
 		// Of the health check, in TestAnUnhealthyClusterIsWaitedFor.
-		rollout.CodeHealth: true,
+		finding.CodeHealth: true,
 		// Of the snapshot, in rollout_test.go. Of the manifests and the VIP, in the tests of the command.
-		rollout.CodeSnapshot: true, rollout.CodeNoSnapshot: true, rollout.CodeManifest: true, rollout.CodeVIPMoves: true,
+		finding.CodeSnapshot: true, finding.CodeNoSnapshot: true, finding.CodeManifest: true, finding.CodeVIPMoves: true,
 		// Of the identity, of an unfinished rollout and of another job, in the tests of the command.
-		rollout.CodeWrongMachine: true, rollout.CodeUnfinished: true, rollout.CodeBusy: true,
+		finding.CodeWrongMachine: true, finding.CodeUnfinished: true, finding.CodeBusy: true,
 		// Of a change of configs, in the tests of the command.
-		rollout.CodeConfigUnknown: true, rollout.CodeConfigForbidden: true, rollout.CodeConfigInvalid: true, rollout.CodeConfigUndone: true, rollout.CodeAddressTaken: true,
-		rollout.CodeConfigWarning: true, rollout.CodeConfigBreaking: true, rollout.CodeEndpointDead: true,
+		finding.CodeConfigUnknown: true, finding.CodeConfigForbidden: true, finding.CodeConfigInvalid: true, finding.CodeConfigUndone: true, finding.CodeAddressTaken: true,
+		finding.CodeConfigWarning: true, finding.CodeConfigBreaking: true, finding.CodeEndpointDead: true,
 		// Of a rotation, in kind_config_rotation_test.go and the tests of the command.
-		rollout.CodeMemberLeftOut: true, rollout.CodeStalePods: true,
+		finding.CodeMemberLeftOut: true, finding.CodeStalePods: true,
 		// Of trials and repairs, in trial_test.go and repair_test.go.
-		rollout.CodeHoldsVIP: true, rollout.CodeAPIRestarts: true, rollout.CodeRepair: true, rollout.CodeQuorum: true,
-		rollout.CodePending: true, rollout.CodeManifestsSkipped: true, rollout.CodeInstallUnapplied: true,
+		finding.CodeHoldsVIP: true, finding.CodeAPIRestarts: true, finding.CodeRepair: true, finding.CodeQuorum: true,
+		finding.CodePending: true, finding.CodeManifestsSkipped: true, finding.CodeInstallUnapplied: true,
 		// Of the contents of an image, in the tests of the command.
-		rollout.CodeKernelArgsIgnored: true, rollout.CodeExtensionUnknown: true,
+		finding.CodeKernelArgsIgnored: true, finding.CodeExtensionUnknown: true,
 		// Of the machines, in the tests of the command.
-		rollout.CodeHardwareFault: true, rollout.CodeBIOSPending: true,
+		finding.CodeHardwareFault: true, finding.CodeBIOSPending: true,
 		// In workloads_test.go and storage_test.go.
-		rollout.CodeDowntime: true, rollout.CodeStorageDegraded: true,
+		finding.CodeDowntime: true, finding.CodeStorageDegraded: true,
 		// In convergence_test.go and etcdspace_test.go.
-		rollout.CodeNotVerified: true, rollout.CodeTwoCommits: true, rollout.CodeEtcdFull: true,
+		finding.CodeNotVerified: true, finding.CodeTwoCommits: true, finding.CodeEtcdFull: true,
 		// In probetraffic_test.go.
-		rollout.CodeProbed: true, rollout.CodeNotProbed: true,
+		finding.CodeProbed: true, finding.CodeNotProbed: true,
 		// In resume_test.go, compatibility_test.go and the tests of the command.
-		rollout.CodeStillExcluded: true, rollout.CodeNeedsUncordon: true, rollout.CodeTalosTooNew: true,
+		finding.CodeStillExcluded: true, finding.CodeNeedsUncordon: true, finding.CodeTalosTooNew: true,
 		// In untested_test.go and the tests of the command.
-		rollout.CodeUntested: true, rollout.CodeNotChecked: true, rollout.CodeNotCompared: true,
+		finding.CodeUntested: true, finding.CodeNotChecked: true, finding.CodeNotCompared: true,
 		// Of what users add, in usercheck_test.go and hook_test.go.
-		rollout.CodeCheckPassed: true, rollout.CodeCheckFailed: true, rollout.CodeHookFailed: true,
+		finding.CodeCheckPassed: true, finding.CodeCheckFailed: true, finding.CodeHookFailed: true,
 		// Of an upgrade of Kubernetes, in package components.
-		rollout.CodeKubernetesPath: true, rollout.CodeKubernetesDowngrade: true, rollout.CodeTalosUnsupported: true, rollout.CodeComponentsUnknown: true,
-		rollout.CodeComponentImage: true, rollout.CodeKubeletSkew: true, rollout.CodeControlPlaneLeftOut: true, rollout.CodeObsolete: true, rollout.CodeObsoleteUnknown: true,
+		finding.CodeKubernetesPath: true, finding.CodeKubernetesDowngrade: true, finding.CodeTalosUnsupported: true, finding.CodeComponentsUnknown: true,
+		finding.CodeComponentImage: true, finding.CodeKubeletSkew: true, finding.CodeControlPlaneLeftOut: true, finding.CodeObsolete: true, finding.CodeObsoleteUnknown: true,
 	}
 	for _, c := range refusals {
 		tested[c.code] = true
 	}
-	for _, code := range rollout.Codes() {
+	for _, code := range finding.Codes() {
 		if !tested[code] {
 			t.Error(code)
 		}
@@ -453,8 +454,8 @@ func TestAWorkerThatLagsBehindKubernetesMayPassAStopThatOnlySupportsItsKubelet(t
 
 func TestNoRefusalOfARotationOffersToExcludeItsNode(t *testing.T) {
 	t.Parallel()
-	for _, code := range rollout.Codes() {
-		f := rollout.Find(code, "w-1", "a finding")
+	for _, code := range finding.Codes() {
+		f := finding.Find(code, "w-1", "a finding")
 		if hint := kinds.OmitExclude(string(code), f.Hint); strings.Contains(hint, "or skip") || hint == "" {
 			t.Errorf("%s has the hint %q", code, hint)
 		}

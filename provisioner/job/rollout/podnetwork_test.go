@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 func TestI21AConfigThatBreaksThePodNetworkIsRolledBackWithinItsProbation(t *testing.T) {
@@ -86,7 +87,7 @@ func TestI21AWorkerThatLosesItsPodNetworkBeforeItsTurnStopsTheRollout(t *testing
 					return probe == tc.fault && at.Name == "w-2" && lost && !cured
 				}
 				_, err := w.carryOut(func() (*rollout.Runner, error) { return k.runner(w, o) })
-				wentOn := w.records["w-3"].State == rollout.Upgraded
+				wentOn := w.records["w-3"].State == lifecycle.Upgraded
 				if errors.Is(err, rollout.ErrFailed) != tc.stops || wentOn == tc.stops {
 					t.Errorf("%s, %s: the run ended with %v", k.name, name, err)
 				}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // A config change preempts a stopped rollout of another kind, because a config may be what has stopped it (I24). The store has
@@ -48,17 +50,19 @@ func (r *Runner) preempt(ctx context.Context, stopped Run) (*OtherRun, error) {
 }
 
 // hasFailedAfterChange reports whether a node has failed in a turn that has no more to do than to verify it.
-func (r Record) hasFailedAfterChange() bool { return r.State == Failed && r.onlyAwaitsHealth() }
+func (r Record) hasFailedAfterChange() bool {
+	return r.State == lifecycle.Failed && r.onlyAwaitsHealth()
+}
 
 func (r Record) onlyAwaitsHealth() bool {
 	state := r.State
-	if state == Failed {
+	if state == lifecycle.Failed {
 		state = r.FailedIn
 		if resume := remedies[r.Verdict].resume; resume != "" {
 			state = resume
 		}
 	}
-	return state == Verifying || state == Uncordoned
+	return state == lifecycle.Verifying || state == lifecycle.Uncordoned
 }
 
 // curesPreemptedTurn reports whether a node with another config has failed in the stopped rollout, and still shows why.
@@ -101,7 +105,7 @@ func (r *Runner) storeRun(ctx context.Context, run Run) error {
 // that has yet to take the node down begins anew, with another drain.
 func (r Record) after(change Record) Record {
 	r.Cluster = change.Cluster
-	tookCordon := change.State != Held && (change.Repair || change.Disruption == DisruptionReboot)
+	tookCordon := change.State != lifecycle.Held && (change.Repair || change.Disruption == DisruptionReboot)
 	switch {
 	case !tookCordon || !r.touched():
 		return r
@@ -111,6 +115,6 @@ func (r Record) after(change Record) Record {
 	}
 	return Record{
 		Cluster: r.Cluster, Node: r.Node, Run: r.Run, Host: r.Host, Role: r.Role, From: r.From, Target: r.Target,
-		State: Pending, Since: time.Now().UTC(), Message: "its turn begins anew after a config change",
+		State: lifecycle.Pending, Since: time.Now().UTC(), Message: "its turn begins anew after a config change",
 	}
 }

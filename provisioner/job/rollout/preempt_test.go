@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // failRollout lets an upgrade fail, and returns the options that continue it and those of a config change.
@@ -129,7 +131,7 @@ func TestI29APreemptedRolloutComesBackHoweverTheConfigChangeEnds(t *testing.T) {
 
 func TestI13NoConfigChangePreemptsARolloutWhoseNodeMayStillReboot(t *testing.T) {
 	t.Parallel()
-	for _, state := range []rollout.State{rollout.Upgrading, rollout.Rebooting} {
+	for _, state := range []lifecycle.State{lifecycle.Upgrading, lifecycle.Rebooting} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 3, 0, "v1.13.4")
 			o := w.options("v1.13.9")
@@ -145,7 +147,7 @@ func TestI13NoConfigChangePreemptsARolloutWhoseNodeMayStillReboot(t *testing.T) 
 			w.onRecord = nil
 
 			plan, _, err := applyPlan(w, o)
-			isRefused := slices.ContainsFunc(plan.Blocked(), func(f rollout.Finding) bool { return f.Code == rollout.CodeUnfinished })
+			isRefused := slices.ContainsFunc(plan.Blocked(), func(f finding.Finding) bool { return f.Code == finding.CodeUnfinished })
 			if err == nil || !isRefused {
 				t.Errorf("in the state %s, the config change ended with %v: %v", state, err, plan.All())
 			}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -134,8 +135,8 @@ func (t *trial) explainSilence(d diagnosis, lease time.Time) string {
 // lastChecks ends the probation of a node that has stayed healthy. final is true if waiting would not help.
 func (n *node) lastChecks(ctx context.Context, host string, d diagnosis, deadline time.Time) (problem string, final bool, _ error) {
 	found, err := n.unhealthy(ctx, n.record.Node)
-	found = slices.DeleteFunc(found, func(f Finding) bool {
-		return f.Node == n.record.Node && (f.Code == CodeFailing || f.Code == CodeRetrying)
+	found = slices.DeleteFunc(found, func(f finding.Finding) bool {
+		return f.Node == n.record.Node && (f.Code == finding.CodeFailing || f.Code == finding.CodeRetrying)
 	})
 	if problem = textOf(found); err != nil || problem != "" { // the node's controllers may only fail because of it
 		return problem, false, err

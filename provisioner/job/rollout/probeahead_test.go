@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // slowPods is a Kubernetes whose probe pods take some time. ended is called after each.
@@ -35,7 +36,7 @@ func TestTheProbePodRunsWhileARebootedNodeProvesThatItStaysReady(t *testing.T) {
 			o := w.options("v1.13.9")
 			o.Kubernetes = slowPods{observedKube{kube{w}, observe(w, &o)}, takes, func() {}}
 			w.onRecord = func(r rollout.Record) {
-				if r.Node == "w-1" && r.State == rollout.Verifying {
+				if r.Node == "w-1" && r.State == lifecycle.Verifying {
 					verifying[takes] = time.Since(r.Since).Round(time.Second)
 				}
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -137,7 +138,7 @@ func (r *Runner) runProbePod(ctx context.Context, host string, pod podprobe.Pod)
 }
 
 // planProbePod says in a plan why no pod will verify the change. It creates nothing, so only the run finds every reason.
-func (r *Runner) planProbePod(ctx context.Context, plan Plan) []Finding {
+func (r *Runner) planProbePod(ctx context.Context, plan Plan) []finding.Finding {
 	if len(plan.tasks) == 0 || len(plan.Blocked()) > 0 || plan.Repairs() || r.o.Software.kind().OneNode || r.o.Software == SoftwareDefrag {
 		return nil
 	}
@@ -156,9 +157,9 @@ func (r *Runner) planProbePod(ctx context.Context, plan Plan) []Finding {
 	if err == nil || errors.Is(err, errors.ErrUnsupported) {
 		return nil
 	}
-	f := Find(CodeNotVerified, "", "it is not verified that the nodes still start pods: %v", err)
+	f := finding.Find(finding.CodeNotVerified, "", "it is not verified that the nodes still start pods: %v", err)
 	f.Hint = "check that yourself after the first node"
-	return []Finding{f}
+	return []finding.Finding{f}
 }
 
 func (n *node) readNodeStatus(ctx context.Context) (podprobe.NodeStatus, error) {

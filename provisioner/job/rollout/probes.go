@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -362,4 +363,4 @@ func (n *node) awaitProbes(ctx context.Context) error {
 	}
 }
 
-var probeHint = advice.Format("%s probes it again", resumeHint)
+var probeHint = advice.Format("%s probes it again", finding.ResumeHint)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -24,7 +26,7 @@ func TestOnlyEvidenceShortensAProbationAndNeverThatOfTheFirstNodeOfARole(t *test
 			noteTry := x.onRecord
 			x.onRecord = func(r rollout.Record) {
 				noteTry(r)
-				if r.State == rollout.Uncordoned && time.Since(x.tried[r.Node]) >= time.Minute {
+				if r.State == lifecycle.Uncordoned && time.Since(x.tried[r.Node]) >= time.Minute {
 					full = append(full, r.Node)
 				}
 			}
@@ -33,7 +35,7 @@ func TestOnlyEvidenceShortensAProbationAndNeverThatOfTheFirstNodeOfARole(t *test
 			if slices.Sort(full); !slices.Equal(full, want) {
 				t.Errorf("without %s, %v have had the full probation", missing, full)
 			}
-			if noted := findingOf(plan, rollout.CodeNotVerified).Code != ""; noted != (missing == "pod" || o.NoProbePod) {
+			if noted := findingOf(plan, finding.CodeNotVerified).Code != ""; noted != (missing == "pod" || o.NoProbePod) {
 				t.Errorf("without %s, the plan has %v", missing, plan.All())
 			}
 		})
@@ -121,7 +123,7 @@ func TestAKubernetesUpgradeOnlyShortensTheTurnsThatAProbeConfirms(t *testing.T) 
 			o.NoProbePod = noPod
 			took, last := map[string]time.Duration{}, map[string]rollout.Record{}
 			w.onRecord = func(r rollout.Record) {
-				if was := last[r.Node]; was.State == rollout.Verifying && was.Component != rollout.ComponentManifests {
+				if was := last[r.Node]; was.State == lifecycle.Verifying && was.Component != rollout.ComponentManifests {
 					took[r.Node] += r.Since.Sub(was.Since)
 				}
 				last[r.Node] = r

@@ -13,6 +13,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // Open connections survive a new firewall and a new MTU, so a mistake in either would only show at the next cold start. These
@@ -118,7 +119,7 @@ func (n *node) listPeers(ctx context.Context) (peers []peer) {
 		}
 
 		_, isControlPlane := object.Labels[constants.LabelNodeRoleControlPlane]
-		hasChanged := slices.ContainsFunc(records, func(r Record) bool { return r.State == Upgraded && slices.Contains(object.Addresses, r.Host) })
+		hasChanged := slices.ContainsFunc(records, func(r Record) bool { return r.State == lifecycle.Upgraded && slices.Contains(object.Addresses, r.Host) })
 
 		peers = append(peers, peer{name: object.Name, isControlPlane: isControlPlane, hasChanged: hasChanged})
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -178,12 +179,12 @@ func TestI21TheResultNamesOnlyProbesThatHavePassedAsChecked(t *testing.T) {
 			_, result, err := applyPlan(n.world, o)
 			n.x.wantKept(err)
 
-			has := func(code rollout.Code, text string) bool {
-				return slices.ContainsFunc(result.Findings, func(f rollout.Finding) bool { return f.Code == code && strings.Contains(f.Text, text) })
+			has := func(code finding.Code, text string) bool {
+				return slices.ContainsFunc(result.Findings, func(f finding.Finding) bool { return f.Code == code && strings.Contains(f.Text, text) })
 			}
 
-			isRight := has(rollout.CodeProbed, "packets") == changesNetwork && has(rollout.CodeNotProbed, "packets") != changesNetwork
-			if !isRight || !has(rollout.CodeNotProbed, "NodePorts") || !has(rollout.CodeProbed, "5 of 6") {
+			isRight := has(finding.CodeProbed, "packets") == changesNetwork && has(finding.CodeNotProbed, "packets") != changesNetwork
+			if !isRight || !has(finding.CodeNotProbed, "NodePorts") || !has(finding.CodeProbed, "5 of 6") {
 				t.Errorf("with a change of the network (%t), the result has %v", changesNetwork, result.Findings)
 			}
 		})
@@ -214,7 +215,7 @@ func TestALabelThatLeavesAWorkloadWithoutANodeNeedsConsent(t *testing.T) {
 				t.Errorf("%s: %v have the change, and the run ended with %v", name, n.listChanged(), err)
 			}
 
-			if isNamed := strings.Contains(findingOf(plan, rollout.CodeDowntime).Text, "shop/web"); isNamed != tt.strands {
+			if isNamed := strings.Contains(findingOf(plan, finding.CodeDowntime).Text, "shop/web"); isNamed != tt.strands {
 				t.Errorf("%s: the plan has %v", name, plan.All())
 			}
 		})
@@ -311,8 +312,8 @@ func TestI21ALargerMTUOfASingleNodeIsNamedAsNotChecked(t *testing.T) {
 			_, result, err := applyPlan(n.world, o)
 			n.x.wantKept(err)
 
-			isNamed := slices.ContainsFunc(result.Findings, func(f rollout.Finding) bool {
-				return f.Code == rollout.CodeNotProbed && strings.Contains(f.Text, "9000") && strings.Contains(f.Text, "w-1")
+			isNamed := slices.ContainsFunc(result.Findings, func(f finding.Finding) bool {
+				return f.Code == finding.CodeNotProbed && strings.Contains(f.Text, "9000") && strings.Contains(f.Text, "w-1")
 			})
 			if isNamed != isSingle {
 				t.Errorf("with a single node (%t), the result has %v", isSingle, result.Findings)

@@ -171,7 +171,7 @@ func (w *world) bringTo(random *rand.Rand, o rollout.Options) {
 		}
 		if errors.Is(err, rollout.ErrFailed) {
 			for _, r := range result.Nodes {
-				if r.State == rollout.Failed {
+				if r.State == lifecycle.Failed {
 					w.repair(w.boxes[r.Node])
 				}
 			}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -63,7 +64,7 @@ func (r *Runner) PullAhead(ctx context.Context, pulls []Pull) error {
 		return nil
 	}
 	// Otherwise the last event would say that the pull goes on.
-	ended := store.Event{Run: r.runID(), Cluster: r.o.Cluster, State: string(Pending), Message: kinds.PullFailed}
+	ended := store.Event{Run: r.runID(), Cluster: r.o.Cluster, State: string(lifecycle.Pending), Message: kinds.PullFailed}
 	return errors.Join(err, r.publish(ctx, ended))
 }
 
@@ -108,7 +109,7 @@ func (r *Runner) announcePulls(ctx context.Context, pulls []Pull) error {
 	deadline := time.Now().Add(time.Duration(rounds) * r.o.Timeouts.Pull)
 	for _, image := range slices.Sorted(maps.Keys(nodes)) {
 		message := "pulling " + image + " on " + wording.FoldNames(nodes[image]) + until(deadline)
-		if err := r.publish(ctx, store.Event{Run: r.runID(), Cluster: r.o.Cluster, State: string(Pending), Message: message}); err != nil {
+		if err := r.publish(ctx, store.Event{Run: r.runID(), Cluster: r.o.Cluster, State: string(lifecycle.Pending), Message: message}); err != nil {
 			return err
 		}
 	}

@@ -1,349 +1,27 @@
 package rollout
 
 import (
-	"fmt"
-	"maps"
-	"slices"
-
-	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/provisioner/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 )
 
-// Code names a reason not to upgrade. Codes are stable, so that programs can read them.
-type Code string
-
-// Scope says what a reason prevents.
-type Scope string
-
-// The scopes.
-const (
-	ScopeRun  Scope = "run"  // the whole run does not begin
-	ScopeNode Scope = "node" // this node is held, and the others are upgraded
-	ScopeNote Scope = "note" // nothing is prevented
-)
-
-// Finding is a reason that applies to a cluster or a node.
-type Finding struct {
-	Code   Code  `json:"code"`
-	Blocks Scope `json:"blocks"`
-	// Node names the node. It is empty if the finding concerns the whole cluster.
-	Node string `json:"node,omitempty"`
-	// Text is what was found, and Hint what a person can do.
-	Text string `json:"text"`
-	Hint string `json:"hint,omitempty"`
-}
-
-// String formats the finding for people.
-func (f Finding) String() string {
-	blocks := map[Scope]string{ScopeRun: "refused", ScopeNode: "held", ScopeNote: "note"}
-	text := f.Text
-	if f.Node != "" {
-		text = f.Node + ": " + text
-	}
-	text = fmt.Sprintf("%s (%s): %s", blocks[f.Blocks], f.Code, text)
-	if f.Hint != "" {
-		text += "\n  -> " + f.Hint
-	}
-	return text
-}
-
-// The codes. Their comments are the text of docs/reference/rollouts.md.
-const (
-	CodeHeld              Code = "held"                       // the machine is on hold; the message says by whom, since when and why. If an unfinished rollout has started on the node, this blocks the job
-	CodeUnreachable       Code = "unreachable"                // the node does not respond, or does not accept the talosconfig
-	CodeMaintenance       Code = "in-maintenance"             // a machine without a config responds at the address, so it is not a node of the cluster
-	CodeWrongCluster      Code = "wrong-cluster"              // the node belongs to a different cluster than the talosconfig
-	CodeWrongMachine      Code = "wrong-machine"              // the machine at the address cannot be verified as the node: its serial, UUID and MACs, or else its Talos node ID, belong to another node, to several nodes, or to none
-	CodeAddressShared     Code = "address-shared"             // two nodes in the inventory have the same address
-	CodeRoleUnknown       Code = "role-unknown"               // the node does not report whether it is a control plane
-	CodeVersionUnknown    Code = "version-unknown"            // the node reports an invalid Talos version
-	CodeNotRunning        Code = "not-running"                // the stage of the node is not `running`, it is not ready, or a static pod of a control plane is not
-	CodeDetailsUnknown    Code = "details-unknown"            // the node does not report its boot ID, or how it was installed
-	CodeContainer         Code = "container"                  // the change needs a reboot, which Talos refuses in container mode
-	CodePath              Code = "path"                       // the target is more than one minor version away; the message lists the intermediate versions
-	CodePatchFirst        Code = "patch-first"                // the target belongs to the next minor version, and there is a newer patch of the current one
-	CodePathUnknown       Code = "path-unknown"               // no release is known of a minor version between the node and the target, or the public Image Factory lacks the target
-	CodeReleasesBuiltIn   Code = "releases-built-in"          // the Image Factory could not be queried, so the intermediate versions come from a built-in list; the message says how old the list is
-	CodeReleasesKept      Code = "releases-kept"              // the Image Factory could not be queried, so the intermediate versions come from the last list that it returned; the message says how old the list is
-	CodeDowngrade         Code = "downgrade"                  // the node runs a newer version than the target
-	CodeIncompatible      Code = "talos-incompatible"         // the installer of the target or an intermediate version refuses to replace the version before it
-	CodeTalosTooNew       Code = "talos-too-new"              // a node runs a Talos that is newer than the target and than this version of provision; or the target, or in a Kubernetes upgrade the Talos of a node, is two minor versions newer than those that provision knows
-	CodeUntested          Code = "version-untested"           // the target is one minor version newer than those that provision knows, and no control plane runs it yet; no daemon starts this upgrade
-	CodeNotChecked        Code = "not-checked"                // the message lists the checks that cannot be made for an untested version
-	CodeNotCompared       Code = "not-compared"               // the machine config of the node has a document, key or value of a newer Talos; this only blocks a change of secrets
-	CodeKubernetes        Code = "kubernetes-unsupported"     // the target or an intermediate version does not support the current Kubernetes version
-	CodeKubernetesAPI     Code = "kubernetes-unreachable"     // the Kubernetes API does not respond, or no control plane returned a kubeconfig
-	CodeKubernetesUnsure  Code = "kubernetes-version-unknown" // the Kubernetes version is unknown, for example with `--no-drain`
-	CodeSchematic         Code = "schematic-unknown"          // neither the node nor the inventory names a schematic
-	CodeSchematicChanges  Code = "schematic-changes"          // the inventory's schematic differs from the running one
-	CodeSecureBootSwitch  Code = "secure-boot-switch"         // the node booted with Secure Boot and the inventory says that it does not, or the reverse
-	CodeSecureBootUnsure  Code = "secure-boot-unknown"        // the node does not report whether it booted with Secure Boot
-	CodeKernelArgs        Code = "kernel-args"                // the node is upgraded with the legacy API, because the lifecycle API drops `machine.install.extraKernelArgs`
-	CodeRunsFromNetwork   Code = "runs-from-network"          // the node runs a Talos from the network or a medium, and its disk may have another one
-	CodeKernelArgsFatal   Code = "kernel-args-fatal"          // a kernel argument would make the installed Talos wipe its disk, or halt, at every boot
-	CodeKernelArgsIgnored Code = "kernel-args-ignored"        // the schematic adds kernel arguments, but the node boots with GRUB, and its installer would not write them
-	CodeExtensionUnknown  Code = "extension-unknown"          // the Image Factory does not have an extension of the schematic for a version on the way
-	CodeKernelArgsDrop    Code = "kernel-args-dropped"        // `--api lifecycle` would drop `machine.install.extraKernelArgs` (siderolabs/talos#13967)
-	CodeConfigRefused     Code = "config-refused"             // the machine config of the node does not work with the target or an intermediate version. A flag that this version reserves, that conflicts with one of its own or that its etcd lacks blocks the job, and so does a document or key that it needs or does not know; the message names the patch and the replacement
-	CodeEtcdImage         Code = "etcd-image"                 // `cluster.etcd.image` names an etcd that the target, an intermediate version or, in a config change, the running Talos does not start: one before 3.6 on Talos 1.14 or newer, or one after 3.6 on older versions
-	CodeEtcdDowngrade     Code = "etcd-downgrade"             // the target, an intermediate version or a config change would start an etcd that is older than the storage version of its data, and so cannot open it
-	CodeEtcdUnreachable   Code = "etcd-unreachable"           // etcd does not report its members, or a member does not report its status
-	CodeEtcdMembers       Code = "etcd-members"               // the etcd members are not the control planes
-	CodeEtcdTwo           Code = "etcd-two-members"           // etcd has two members, and stops when one of them reboots
-	CodeEtcdLearner       Code = "etcd-learner"               // an etcd member is a learner, and does not vote yet
-	CodeEtcdAlarm         Code = "etcd-alarm"                 // etcd has raised the alarm NOSPACE or CORRUPT
-	CodeEtcdErrors        Code = "etcd-errors"                // an etcd member reports errors
-	CodeEtcdNoLeader      Code = "etcd-no-leader"             // an etcd member has no leader
-	CodeEtcdLeaders       Code = "etcd-leaders-differ"        // the etcd members follow different leaders
-	CodeEtcdLag           Code = "etcd-lag"                   // an etcd member is more than 1000 entries behind
-	CodeNotRegistered     Code = "node-not-registered"        // Kubernetes has no Node object for the node
-	CodeNotReady          Code = "node-not-ready"             // the Node object of the node is not Ready
-	CodeNodeDoubled       Code = "node-doubled"               // a second Node object has the address of the node
-	CodeNodeForeign       Code = "node-foreign"               // Kubernetes has a node that is not in the inventory. It is skipped, and does not block other nodes
-	CodeCordoned          Code = "cordoned-by-others"         // someone else cordoned the node
-	CodeBudget            Code = "disruption-budget"          // a PodDisruptionBudget currently blocks the eviction of some pods; the message names them. Pods that can never be evicted, such as those without a controller or the only instance of a database, hold their node
-	CodeServesAPI         Code = "serves-kubernetes-api"      // provision reaches the Kubernetes API at this node
-	CodeDowntime          Code = "downtime"                   // these workloads have one Ready pod, have all their pods on one node, are VMs that do not migrate, are StatefulSets that will lose their majority, or are not awaited. In a result, they have not come back
-	CodeHardwareFault     Code = "hardware-fault"             // the BMC of the node reports a faulty part; the message names it
-	CodeBIOSPending       Code = "bios-settings-pending"      // the BIOS of the node has settings that take effect in its next POST, which a kexec skips
-	CodeStorageDegraded   Code = "storage-degraded"           // data of Rook, Longhorn, Piraeus or CloudNativePG lacks a copy, or its state cannot be read. A job that has begun waits for it
-	CodeSingleNode        Code = "single-node"                // the node is the only control plane
-	CodeCanaryUnknown     Code = "canary-unknown"             // a canary is not a node of the cluster, or would be skipped
-	CodeCanaryHeld        Code = "canary-held"                // a canary has pods that cannot be evicted
-	CodeNetBoot           Code = "network-boot"               // `--method pxe` cannot boot the node from the network, or the node would lose its data
-	CodeUnbooted          Code = "unbooted-installation"      // the node has installed a version without booting it, so an installer would delete the version that it runs. This is only a note if provision has installed the target there, or if nothing is to be installed. If an unfinished rollout has started on the node, it blocks the job
-	CodeInstallUnapplied  Code = "install-unapplied"          // the inventory changes a key of the machine config that only the installer reads, and the node does not have it yet
-	CodeAccessExpires     Code = "talosconfig-expires"        // the client certificate of the talosconfig expires within 30 days; the message has the command that generates a new one
-	CodeNoClientAuth      Code = "talosconfig-client-auth"    // the client certificate of the talosconfig is missing the key usage that the target or an intermediate version (1.12.4 or newer) requires; the message has the command that generates a new one
-	CodeHealth            Code = "health"                     // the Talos health check fails
-	CodeFailing           Code = "controller-failing"         // a Talos controller keeps failing on the node, or a boot task has failed. The node is not rebooted or upgraded. It is only a note for a config change without a reboot, and blocks the job if the rollout has caused it
-	CodeRetrying          Code = "controller-retrying"        // a Talos controller has failed, and has not retried with the node's current config yet. It blocks the job before a reboot of the node
-	CodeDiagnostic        Code = "diagnostic"                 // Talos reports a diagnostic on the node. A config change treats it like `controller-failing`, and it blocks every other job
-	CodeEtcdSize          Code = "etcd-size"                  // an etcd database has more than 80% of its quota; in a defragmentation, the size of each
-	CodeEtcdFull          Code = "etcd-full"                  // etcd has raised NOSPACE, and a defragmentation would not free enough
-	CodeExpires           Code = "certificate-expires"        // a CA of the cluster expires within 30 days
-	CodeExpired           Code = "certificate-expired"        // a CA of the cluster has expired
-	CodeCheckPassed       Code = "check-passed"               // a custom check passes, or the rollout will wait for this storage
-	CodeCheckFailed       Code = "check-failed"               // a custom check did not pass within its timeout. In a plan this blocks nothing, because the rollout waits for the check
-	CodeHookFailed        Code = "hook-failed"                // a custom hook failed
-	CodeSnapshot          Code = "snapshot-failed"            // the etcd snapshot failed, or its storage is full or unreachable, so no control plane is changed. It is only a note if backups are not configured
-	CodeNoSnapshot        Code = "no-snapshot"                // --no-snapshot has waived the etcd snapshot
-	CodeUnfinished        Code = "upgrade-unfinished"         // a rollout of another kind or to another target is unfinished. This is only a note if a config change goes before it
-	CodeBusy              Code = "busy"                       // another job of this daemon is working on the cluster
-	CodeStillExcluded     Code = "still-excluded"             // the unfinished rollout excludes some nodes, and continuing it cannot add them
-	CodeNeedsUncordon     Code = "needs-uncordon"             // the unfinished rollout has cordoned the node, and cannot uncordon it with `--no-drain`
-
-	// These codes only appear in an upgrade of Kubernetes.
-	CodeKubernetesPath      Code = "kubernetes-path"        // the target is more than one Kubernetes minor version away; the message lists the intermediate versions
-	CodeKubernetesDowngrade Code = "kubernetes-downgrade"   // a node runs a newer Kubernetes version than the target
-	CodeTalosUnsupported    Code = "talos-unsupported"      // the Talos version of a node does not support the target Kubernetes version
-	CodeComponentsUnknown   Code = "components-unknown"     // a node does not report which Kubernetes version it runs
-	CodeComponentImage      Code = "component-image"        // a machine config names a Kubernetes image whose tag is not a release version, or pins the target to the digest that runs now. A digest pin that is dropped is only a note
-	CodeKubeletSkew         Code = "kubelet-skew"           // a kubelet would be more than three minor versions older than the API server
-	CodeControlPlaneLeftOut Code = "control-plane-left-out" // a control plane is excluded or held
-	CodeObsolete            Code = "obsolete"               // a component has a flag, admission plugin or feature gate that is removed or locked in the target, or a client uses an API that was removed in it
-	CodeObsoleteUnknown     Code = "obsolete-unknown"       // the API server does not report which deprecated APIs are in use. Feature gates that cannot be checked are only a note
-	CodeManifest            Code = "manifest"               // an object of the Talos bootstrap manifests will be created, changed or deleted, or is skipped. An object that the dry run rejects blocks a Kubernetes upgrade
-	CodeVIPMoves            Code = "vip-moves"              // the node holds the VIP, and its kubelet is restarted to hand it over before its API server restarts
-
-	// These codes only appear in a change of machine configs.
-	CodeConfigUnknown   Code = "config-unknown"   // the machine config of the node cannot be read, or the inventory's cannot be generated
-	CodeConfigForbidden Code = "config-forbidden" // the new machine config changes the role, the secrets, or the encryption of a system volume
-	CodeConfigInvalid   Code = "config-invalid"   // validation finds an error in the new machine config, for the running Talos version; or a new address cannot be applied in try mode
-	CodeConfigWarning   Code = "config-warning"   // validation gives a warning that the running machine config does not have
-	CodeConfigUndone    Code = "config-undone"    // the node has rolled back the same machine config before
-	CodeAddressTaken    Code = "address-taken"    // another node still has the address that the node would move to
-
-	// These codes concern the trial of a machine config, and the repair of a node.
-	CodeHoldsVIP    Code = "holds-vip"           // the node holds the VIP, so it is the last control plane unless it is a canary
-	CodeAPIRestarts Code = "api-server-restarts" // the API server of the only control plane restarts
-	CodeNeverReady  Code = "never-ready"         // the node has not been seen Ready since its installation
-	CodeRepair      Code = "repair"              // a config or a version of Talos has broken the node, so it gets the fixed or the previous one even if the cluster is unhealthy
-	CodeQuorum      Code = "etcd-quorum"         // a control plane is not repaired, because etcd may need its member for the quorum
-
-	// These codes are about the breaking changes of machine configs.
-	CodeConfigBreaking Code = "config-breaking"      // the new machine config changes something that the running cluster depends on, such as the endpoint or a subnet
-	CodeEndpointDead   Code = "endpoint-unreachable" // the Kubernetes API does not respond at the endpoint in the new machine config
-
-	// These codes are about a change of the cluster's secrets.
-	CodeMemberLeftOut Code = "member-left-out" // the cluster's CAs, keys or tokens change, but a member is held, excluded, has no machine config, or is not in the inventory
-	CodeStalePods     Code = "stale-pods"      // these pods started before a rotation's new Kubernetes CA or service account key issued, and may still hold the old one
-
-	// These codes say what a change of machine configs has left without an effect.
-	CodePending          Code = "pending"           // nodes have a key of their machine config, but it has had no effect yet; the message says what it needs
-	CodeNotVerified      Code = "not-verified"      // try mode has no check for the effect of these keys, the probe pod cannot run, or nothing checks some storage
-	CodeProbed           Code = "probed"            // what the nodes could still do after their new config
-	CodeNotProbed        Code = "not-probed"        // what no probe has tried after the new config
-	CodeTwoCommits       Code = "manifests-last"    // the rollout changes both the kubelet and the manifests, which reach the cluster after the workers
-	CodeManifestsSkipped Code = "manifests-skipped" // the rollout does not apply the manifests, so their changes stay pending
-)
-
-// reason says what a code prevents, and what a person can do.
-type reason struct {
-	blocks Scope
-	hint   advice.Hint
-}
-
 // transient are the codes of conditions that may pass by themselves. A run waits for that, for a limited time.
-var transient = map[Code]bool{
-	CodeUnreachable: true, CodeRoleUnknown: true, CodeNotRunning: true, CodeKubernetesAPI: true,
-	CodeEtcdUnreachable: true, CodeEtcdMembers: true, CodeEtcdLearner: true, CodeEtcdErrors: true,
-	CodeEtcdNoLeader: true, CodeEtcdLeaders: true, CodeEtcdLag: true, CodeQuorum: true,
-	CodeConfigUnknown: true, CodeComponentsUnknown: true, CodeNotRegistered: true, CodeNotReady: true, CodeBudget: true, CodeCanaryHeld: true, CodeHealth: true,
-	CodeFailing: true, CodeRetrying: true, CodeDiagnostic: true,
+var transient = map[finding.Code]bool{
+	finding.CodeUnreachable: true, finding.CodeRoleUnknown: true, finding.CodeNotRunning: true, finding.CodeKubernetesAPI: true,
+	finding.CodeEtcdUnreachable: true, finding.CodeEtcdMembers: true, finding.CodeEtcdLearner: true, finding.CodeEtcdErrors: true,
+	finding.CodeEtcdNoLeader: true, finding.CodeEtcdLeaders: true, finding.CodeEtcdLag: true, finding.CodeQuorum: true,
+	finding.CodeConfigUnknown: true, finding.CodeComponentsUnknown: true, finding.CodeNotRegistered: true, finding.CodeNotReady: true, finding.CodeBudget: true, finding.CodeCanaryHeld: true, finding.CodeHealth: true,
+	finding.CodeFailing: true, finding.CodeRetrying: true, finding.CodeDiagnostic: true,
 }
 
-// reasons explains every code, in the same order.
-var reasons = map[Code]reason{
-	CodeHeld:              {ScopeNode, advice.Format("release it with %s when the machine may be changed again", advice.Release.OnNode())},
-	CodeUnreachable:       {ScopeRun, advice.Text(kinds.UnreachableHint.String())},
-	CodeMaintenance:       {ScopeNode, advice.Format("the machine has no config: install it with %s, or remove it from the inventory", advice.Install.OnCluster())},
-	CodeWrongCluster:      {ScopeNode, advice.Format("fix its address in the inventory, or use the talosconfig of its cluster; after `talosctl rotate-ca`, run %s", advice.Rotate.OnCluster("--from-cluster", "--talosconfig", "FILE"))},
-	CodeWrongMachine:      {ScopeRun, advice.Text("fix ip, serial, uuid, mac or nodeID of the node in the inventory; `provision inventory list` shows which values identify each node")},
-	CodeAddressShared:     {ScopeRun, advice.Text("give each node its own address in the inventory; a VIP belongs to no node (siderolabs/talos#11830)")},
-	CodeRoleUnknown:       {ScopeRun, advice.Text("retry; if that does not help, check `talosctl get machinetypes` of the node")},
-	CodeVersionUnknown:    {ScopeNode, advice.Text("retry; if that does not help, check `talosctl version` of the node")},
-	CodeNotRunning:        {ScopeRun, advice.Text("wait until `talosctl get machinestatus` shows the node as running and ready, and `talosctl get staticpodstatus` the static pods of a control plane")},
-	CodeDetailsUnknown:    {ScopeNode, advice.Text("retry; the talosconfig needs the role os:admin to read how the node was installed")},
-	CodeContainer:         {ScopeRun, advice.Text("restart the container with its runtime, such as `docker restart`")},
-	CodePath:              {ScopeRun, advice.Text("upgrade to each intermediate version with --to, or through all of them with --stops")},
-	CodePatchFirst:        {ScopeNote, advice.Text("use --stops to install that patch first")},
-	CodePathUnknown:       {ScopeRun, advice.Text("correct the target, or specify each intermediate version with --to; the Image Factory lists its versions under /versions")},
-	CodeReleasesBuiltIn:   {ScopeNote, advice.Text("compare the intermediate versions with the Image Factory's list under /versions; if that has newer ones, specify each with --to")},
-	CodeReleasesKept:      {ScopeNote, advice.Text("there may be newer patches; to use them, let this host reach the Image Factory (assets.factory)")},
-	CodeDowngrade:         {ScopeRun, advice.Text("choose a version that is not older than that of any node, or downgrade the nodes with --downgrade")},
-	CodeIncompatible:      {ScopeRun, advice.Text("upgrade to an intermediate version first")},
-	CodeTalosTooNew:       {ScopeRun, advice.Text("update provision when a release supports that version, and restart the daemon; until then, the node stays as it is")},
-	CodeUntested:          {ScopeNote, advice.Text("read the release notes of that version before you confirm")},
-	CodeNotChecked:        {ScopeNote, advice.Text("the nodes make these checks themselves, and the rollout stops at the first node that fails")},
-	CodeNotCompared:       {ScopeNote, advice.Text("the node keeps it; change it with `talosctl edit machineconfig`")},
-	CodeKubernetes:        {ScopeRun, advice.Text("first upgrade Kubernetes with --kubernetes to a version that the target supports, or choose another target")},
-	CodeKubernetesAPI:     {ScopeRun, advice.Text("pass a --kubeconfig that reaches the Kubernetes API, or use --no-drain to proceed without evicting pods")},
-	CodeKubernetesUnsure:  {ScopeRun, advice.Text("specify the version with --running-kubernetes")},
-	CodeSchematic:         {ScopeNode, advice.Text("give the node a schematic or schematicID in the inventory; otherwise it would lose its extensions")},
-	CodeSchematicChanges:  {ScopeNote, advice.Text("the inventory asks for it; remove schematic and schematicID there to keep the running schematic")},
-	CodeSecureBootSwitch:  {ScopeNode, advice.Text("an upgrade cannot switch Secure Boot (siderolabs/talos#9245): fix secureBoot in the inventory, or reinstall the node")},
-	CodeSecureBootUnsure:  {ScopeNode, advice.Text("retry; if that does not help, check `talosctl get securitystate` of the node")},
-	CodeKernelArgs:        {ScopeNote, advice.Text("put the arguments into the schematic, because Talos will remove the legacy API")},
-	CodeRunsFromNetwork:   {ScopeNote, advice.Text("nothing: the upgrade installs Talos to its disk, and boots that")},
-	CodeKernelArgsFatal:   {ScopeRun, advice.Format("remove it from the schematic; or from machine.install.extraKernelArgs, and run %s", advice.ConfigApply.OnCluster())},
-	CodeKernelArgsIgnored: {ScopeRun, advice.Format("set machine.install.grubUseUKICmdline: true in a patch, and run %s before the upgrade", advice.ConfigApply.OnCluster())},
-	CodeExtensionUnknown:  {ScopeRun, advice.Text("correct its name in the schematic, or remove it")},
-	CodeKernelArgsDrop:    {ScopeNode, advice.Text("put the arguments into the schematic, or omit --api")},
-	CodeConfigRefused:     {ScopeNode, advice.Text("before the upgrade, put the arguments into the schematic, or set grubUseUKICmdline: false in the machine config")},
-	CodeEtcdImage:         {ScopeRun, advice.Text("before the upgrade, remove cluster.etcd.image from the machine config or set an etcd 3.6 image there, and wait until etcd runs it; to downgrade from 3.7, first run `talosctl etcd downgrade enable 3.6`")},
-	CodeEtcdDowngrade:     {ScopeRun, advice.Text("lower the storage version first with `talosctl etcd downgrade enable`; on the way to Talos 1.10, you can pin cluster.etcd.image instead")},
-	CodeEtcdUnreachable:   {ScopeRun, advice.Text("wait until `talosctl etcd members` succeeds on a control plane")},
-	CodeEtcdMembers:       {ScopeRun, verdict.EtcdMembers.Hint()},
-	CodeEtcdTwo:           {ScopeRun, advice.Text("two members cannot lose one: add a third control plane first")},
-	CodeEtcdLearner:       {ScopeRun, verdict.EtcdLearner.Hint()},
-	CodeEtcdAlarm:         {ScopeRun, verdict.EtcdAlarm.Hint()},
-	CodeEtcdErrors:        {ScopeRun, verdict.EtcdErrors.Hint()},
-	CodeEtcdNoLeader:      {ScopeRun, verdict.EtcdNoLeader.Hint()},
-	CodeEtcdLeaders:       {ScopeRun, verdict.EtcdLeaders.Hint()},
-	CodeEtcdLag:           {ScopeRun, verdict.EtcdLag.Hint()},
-	CodeNotRegistered:     {ScopeRun, advice.Text(kinds.NotRegisteredHint.String())},
-	CodeNotReady:          {ScopeRun, advice.Text(kinds.NotReadyHint.String())},
-	CodeNodeDoubled:       {ScopeNote, advice.Text("delete the old Node object with `kubectl delete node`; a changed hostname leaves one behind (siderolabs/talos#10760)")},
-	CodeNodeForeign:       {ScopeNote, advice.Text("add it to the inventory to include it in rollouts")},
-	CodeCordoned:          {ScopeNote, advice.Text("it stays cordoned, because provision only uncordons what it cordoned itself")},
-	CodeBudget:            {ScopeNote, advice.Text("nothing, if an operator lifts the budget after the cordon; otherwise the drain is undone after upgrade.drainTimeout; the budget may be protecting data, so wait until its application has recovered or has another replica, or add a check to upgrade.checks")},
-	CodeServesAPI:         {ScopeNote, advice.Text("to reach Kubernetes during its turn, pass a --kubeconfig with an address that several control planes share")},
-	CodeHardwareFault:     {ScopeNote, advice.Text("this blocks nothing, but a server with a faulty part may stop in its POST")},
-	CodeBIOSPending:       {ScopeNote, advice.Text("only a reboot with --powercycle applies them")},
-	CodeDowntime:          {ScopeNote, advice.Text("nothing, if they may be down; otherwise first give them a Ready replica on another node, or let them migrate there")},
-	CodeStorageDegraded:   {ScopeRun, advice.Text("wait until it has recovered, or repair it; --accept-degraded-storage accepts that a node may take the last copy down")},
-	CodeSingleNode:        {ScopeRun, advice.Text("use --single-node to accept that etcd and the Kubernetes API are unavailable while it reboots")},
-	CodeCanaryUnknown:     {ScopeRun, advice.Text("with --canary, name nodes of this cluster that are part of the rollout")},
-	CodeCanaryHeld:        {ScopeRun, advice.Text("delete these pods, or choose another canary")},
-	CodeNetBoot:           {ScopeNode, advice.Text("upgrade it without --method pxe, or fix the reported problem in the inventory")},
-	CodeUnbooted:          {ScopeNode, advice.Format("%s; then "+repeatHint, discardHint)},
-	CodeInstallUnapplied:  {ScopeNote, advice.Format("first run %s; otherwise the key only takes effect in the following upgrade", advice.ConfigApply.OnCluster())},
-	CodeAccessExpires:     {ScopeNote, advice.Text("set the new talosconfig in the inventory")},
-	CodeNoClientAuth:      {ScopeRun, advice.Text("set the new talosconfig in the inventory; otherwise the upgraded nodes would be unreachable")},
-	CodeHealth:            {ScopeRun, advice.Format("run %s to see more; --no-health skips it", advice.Talosctl("health"))},
-	CodeFailing:           {ScopeNode, advice.Format("%s; --no-health ignores it", verdict.Failing.Hint())},
-	CodeRetrying:          {ScopeNode, verdict.Retrying.Hint()},
-	CodeDiagnostic:        {ScopeNode, advice.Format("%s; --no-health ignores it", verdict.Diagnostic.Hint())},
-	CodeEtcdSize:          {ScopeNote, verdict.EtcdSize.Hint()},
-	CodeEtcdFull:          {ScopeRun, verdict.QuotaHint},
-	CodeExpires:           {ScopeNote, advice.Format("rotate it with %s, unless it is the etcd CA", advice.Rotate.OnCluster())},
-	CodeExpired:           {ScopeNote, advice.Format("%s has the remedy for each CA", advice.Health.OnCluster())},
-	CodeCheckPassed:       {ScopeNote, advice.Text("nothing; the check runs again before and after each node")},
-	CodeCheckFailed:       {ScopeRun, advice.Text("fix what the check reports, then retry; the check is in upgrade.checks")},
-	CodeHookFailed:        {ScopeRun, advice.Format("run this step of upgrade.hooks manually to see why it fails, then run %s", resumeHint)},
-	CodeSnapshot:          {ScopeRun, advice.Format("check the backup storage and `talosctl etcd status`, then run %s; its --no-snapshot goes on without one", resumeHint)},
-	CodeNoSnapshot:        {ScopeNote, advice.Text("nothing; a restore would lose all changes since the latest backup")},
-	CodeUnfinished:        {ScopeRun, advice.Format("%s continues it, or ends it if the inventory no longer asks for it", resumeHint)},
-	CodeBusy:              {ScopeRun, advice.Format("wait for it to finish, or stop it with %s", advice.Stop.OnCluster())},
-	CodeStillExcluded:     {ScopeNote, advice.Text("finish this rollout, then start another one for these nodes")},
-	CodeNeedsUncordon:     {ScopeRun, advice.Text("continue without --no-drain")},
-
-	CodeKubernetesPath:      {ScopeRun, advice.Text("upgrade to each intermediate version with --kubernetes, or through all of them with --stops")},
-	CodeKubernetesDowngrade: {ScopeRun, advice.Text("choose a version that is not older than that of any node; Kubernetes cannot be downgraded")},
-	CodeTalosUnsupported:    {ScopeRun, advice.Text("first upgrade Talos to a version that supports this Kubernetes, or choose another target")},
-	CodeComponentsUnknown:   {ScopeRun, advice.Text("retry; the talosconfig needs the role os:admin to read the Kubernetes images")},
-	CodeComponentImage:      {ScopeRun, advice.Text("in the machine config, give the image a tag that is a release version, such as v1.36.3")},
-	CodeKubeletSkew:         {ScopeRun, advice.Text("first upgrade the kubelet of this node to a version that the API server supports")},
-	CodeControlPlaneLeftOut: {ScopeRun, advice.Format("exclude workers only; release a held control plane with %s", advice.Release.OnNode())},
-	CodeObsolete:            {ScopeRun, advice.Text("before the upgrade, remove it from the machine config, or migrate to the newer API")},
-	CodeObsoleteUnknown:     {ScopeRun, advice.Text("retry; the kubeconfig needs a user who may read the metrics of the API server")},
-	CodeManifest:            {ScopeNote, advice.Text("to delete nothing, use --manifests apply; to change none of these objects, use --manifests skip")},
-	CodeVIPMoves:            {ScopeNote, advice.Text("nothing; its pods keep running, and clients of the VIP reconnect")},
-
-	CodeConfigUnknown:   {ScopeRun, advice.Text(kinds.ConfigUnknownHint.String())},
-	CodeConfigForbidden: {ScopeRun, advice.Format("pull, or fix the node's role, secretsBundle or patches; %s replaces secrets, and only --reinstall changes a role or the disk encryption", advice.Rotate.OnCluster())},
-	CodeConfigInvalid:   {ScopeRun, advice.Text("fix the config; if it needs a newer Talos, upgrade first")},
-	CodeConfigWarning:   {ScopeNote, advice.Text("`provision inventory validate` shows where it is set")},
-	CodeConfigUndone:    {ScopeRun, advice.Format("fix the patch; if the cause was elsewhere, %s tries it again", resumeHint)},
-	CodeAddressTaken:    {ScopeNode, advice.Text("give the node a free address; it follows when the other node has moved")},
-	CodeHoldsVIP:        {ScopeNote, advice.Text("nothing; as a canary, choose another control plane")},
-	CodeAPIRestarts:     {ScopeNote, advice.Text("nothing; pods keep running")},
-	CodeNeverReady:      {ScopeNote, advice.Format("finish its installation with %s, which also sends a corrected config or Kubernetes version", advice.Install.OnCluster())},
-	CodeRepair:          {ScopeNote, advice.Text("if its config or version is not the cause, skip the node with --exclude")},
-	CodeQuorum:          {ScopeRun, advice.Text("bring the other members back first; `talosctl etcd status` shows them")},
-
-	CodeConfigBreaking: {ScopeRun, advice.Text("revert it, or accept it by name with `provision config apply --allow-breaking`; the daemon never makes such a change")},
-	CodeEndpointDead:   {ScopeRun, advice.Text("fix the endpoint, or first set up its DNS name, load balancer or VIP; a new VIP needs a rollout of its own")},
-
-	CodeMemberLeftOut: {ScopeRun, advice.Text("release or include the node, add it to the inventory, or remove it from the cluster; then retry")},
-	CodeStalePods:     {ScopeNote, advice.Text("restart them; a pod that reloads its CA and its token needs nothing")},
-
-	CodePending:          {ScopeNote, advice.Format("%s shows it until then", advice.ConfigDiff.OnCluster())},
-	CodeProbed:           {ScopeNote, advice.Text("nothing")},
-	CodeNotProbed:        {ScopeNote, advice.Text("check what matters to you, or add a check to upgrade.checks")},
-	CodeNotVerified:      {ScopeNote, advice.Text("check their effect yourself, or add a check to upgrade.checks")},
-	CodeTwoCommits:       {ScopeNote, advice.Text("if the kubelet needs one of the manifests, such as an approver for its certificates, apply that in a commit of its own first")},
-	CodeManifestsSkipped: {ScopeNote, advice.Format("apply them later with %s, on all control planes", advice.ConfigApply.OnCluster("--manifests", "apply"))},
-}
-
-// Find makes a finding. Its scope and hint follow from the code.
-func Find(code Code, node, format string, args ...any) Finding {
-	r := reasons[code]
-	return Finding{Code: code, Blocks: r.blocks, Node: node, Text: fmt.Sprintf(format, args...), Hint: r.hint.For(advice.Subject{Node: node})}
-}
-
-// in is About for a finding whose hint needs no address.
-func (f Finding) in(cluster string) Finding { return f.About(cluster, "") }
-
-// About gives a finding the usual hint of its code for a cluster, which Find does not know. A more specific hint stays.
-func (f Finding) About(cluster, host string) Finding {
-	usual := reasons[f.Code].hint
-	if f.Hint == usual.For(advice.Subject{Node: f.Node}) {
-		f.Hint = usual.For(advice.Subject{Cluster: cluster, Node: f.Node, Host: host})
-	}
-	return f
-}
-
-// nameHints calls in for all findings of the plan.
+// nameHints calls About for all findings of the plan.
 func (p *Plan) nameHints(cluster string) {
-	fill := func(findings []Finding) {
+	fill := func(findings []finding.Finding) {
 		for i, f := range findings {
 			if p.Rotation != nil {
 				f.Hint = kinds.OmitExclude(string(f.Code), f.Hint)
 			}
-			findings[i] = f.in(cluster)
+			findings[i] = f.About(cluster, "")
 		}
 	}
 	fill(p.Findings)
@@ -353,8 +31,8 @@ func (p *Plan) nameHints(cluster string) {
 }
 
 // blocking returns the findings of a scope.
-func blocking(findings []Finding, scope Scope) []Finding {
-	var found []Finding
+func blocking(findings []finding.Finding, scope finding.Scope) []finding.Finding {
+	var found []finding.Finding
 	for _, f := range findings {
 		if f.Blocks == scope {
 			found = append(found, f)
@@ -362,6 +40,3 @@ func blocking(findings []Finding, scope Scope) []Finding {
 	}
 	return found
 }
-
-// Codes returns all codes, sorted.
-func Codes() []Code { return slices.Sorted(maps.Keys(reasons)) }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -64,13 +65,13 @@ func (n *node) forfeit(ctx context.Context) error {
 func orderReboot(ctx context.Context, n *node) (transition, error) {
 	if seen := n.r.inspect(ctx, n.record.Host); booted(n.record, seen) {
 		// The power may have failed, or somebody else rebooted it. What it runs now decides.
-		return transition{State: Verifying, Message: "already rebooted"}, nil
+		return transition{State: lifecycle.Verifying, Message: "already rebooted"}, nil
 	}
 	if err := n.readyToGoDown(ctx); err != nil {
 		return transition{}, err
 	}
 	// The next handler gives the order, because a step is stored before its effect.
-	return transition{State: Rebooting, Step: stepOrdering, Message: "rebooting"}, nil
+	return transition{State: lifecycle.Rebooting, Step: stepOrdering, Message: "rebooting"}, nil
 }
 
 // awaitReboot orders the reboot or the power cycle, if that is the next step. Otherwise it waits for the reboot.
@@ -79,7 +80,7 @@ func awaitReboot(ctx context.Context, n *node) (transition, error) {
 	case stepOrdering:
 		return n.reboot(ctx)
 	case stepPowerCycling:
-		return transition{State: Rebooting, Step: stepOrdered, Message: "waiting for the node after the power cycle" + until(time.Now().Add(n.r.o.Timeouts.Reboot))}, n.powerCycle(ctx)
+		return transition{State: lifecycle.Rebooting, Step: stepOrdered, Message: "waiting for the node after the power cycle" + until(time.Now().Add(n.r.o.Timeouts.Reboot))}, n.powerCycle(ctx)
 	default:
 		return n.awaitBoot(ctx)
 	}
@@ -122,7 +123,7 @@ func (n *node) awaitBoot(ctx context.Context) (transition, error) {
 		case booted(n.record, seen):
 			n.told = ""
 
-			return transition{State: Verifying, Message: "it has rebooted"}, n.noteOwnReboot(ctx, seen)
+			return transition{State: lifecycle.Verifying, Message: "it has rebooted"}, n.noteOwnReboot(ctx, seen)
 		case verdict != VerdictGone || wait.IsOver():
 			return n.rescueOrFail(ctx, verdict, seen)
 		}
@@ -132,7 +133,7 @@ func (n *node) awaitBoot(ctx context.Context) (transition, error) {
 // reboot gives the order. An earlier process may have given it already. Then reboot first waits for its effect, because
 // a second order could hit the new boot.
 func (n *node) reboot(ctx context.Context) (transition, error) {
-	ordered := transition{State: Rebooting, Step: stepOrdered, Message: "waiting for its reboot" + until(time.Now().Add(n.r.o.Timeouts.Reboot))}
+	ordered := transition{State: lifecycle.Rebooting, Step: stepOrdered, Message: "waiting for its reboot" + until(time.Now().Add(n.r.o.Timeouts.Reboot))}
 	if n.resumed {
 		gone := func(r Record, seen talos.Running) bool { return !seen.Reached || booted(r, seen) }
 		if _, seen, err := n.watch(ctx, n.r.o.Timeouts.Grace, gone); err != nil || gone(n.record, seen) {

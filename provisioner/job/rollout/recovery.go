@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/machines/boots"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -87,7 +88,7 @@ func (r *Runner) replacesRun(ctx context.Context, unfinished Run) (bool, error) 
 }
 
 // adviseBootMenu replaces the usual remedy against a network boot, which needs a node that runs.
-func adviseBootMenu(found []Finding, fallback record.Fallback) []Finding {
+func adviseBootMenu(found []finding.Finding, fallback record.Fallback) []finding.Finding {
 	for i := range found {
 		found[i].Hint = "fix that in the inventory; or, " + fallback.Remedy(false)
 	}
@@ -105,7 +106,7 @@ func (r Record) adviseOnLoss(hasBMC, canNetBoot bool) advice.Hint {
 	}
 	remedy := advice.Text(r.fallback().Remedy(canNetBoot))
 	if r.Rescued || !hasBMC {
-		return advice.Format("%s; %s waits for it again", remedy, resumeHint)
+		return advice.Format("%s; %s waits for it again", remedy, finding.ResumeHint)
 	}
 	return advice.Format("%s; if its firmware hangs, %s power cycles it, and waits for it again", remedy, advice.Resume.OnCluster("--bmc-rescue"))
 }

@@ -10,7 +10,7 @@ import (
 func (r *Runner) splitReinstalled(ctx context.Context, run Run, records []Record) (current, outdated []Record, err error) {
 	for _, n := range records {
 		isGone := false
-		if isRebooted := run.Software == SoftwareReboot && n.State == Upgraded; !isRebooted {
+		if isRebooted := run.Software == SoftwareReboot && n.State == lifecycle.Upgraded; !isRebooted {
 			if isGone, err = r.o.Store.IsReinstalled(ctx, n); err != nil {
 				return nil, nil, err
 			}
@@ -37,7 +37,7 @@ func (r *Runner) endOutdatedTurns(ctx context.Context) error {
 		if _, err := r.runAfterHooks(ctx, record.Node); err != nil {
 			return err
 		}
-		ended := Record{Cluster: record.Cluster, Node: record.Node, Host: record.Host, State: Pending, Since: record.Since}
+		ended := Record{Cluster: record.Cluster, Node: record.Node, Host: record.Host, State: lifecycle.Pending, Since: record.Since}
 		if err := r.o.Store.ReplaceRecords(ctx, []Record{ended}); err != nil {
 			return &lifecycle.StoreError{Err: err}
 		}

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // The file has the runs and records that the release ad17045 had stored when it was killed, four times, during upgrades
@@ -57,7 +58,7 @@ func (w *world) leftAt(r rollout.Record) {
 	b := w.boxes[r.Node]
 	b.uuid, b.schematic, b.k.Unschedulable, b.k.Ours = r.UUID, r.Schematic, r.Cordoned, r.Cordoned
 	r.KubernetesName, r.BootID = b.k.Name, b.uuid+"-boot-0" // the model has its own rules for these two
-	if r.State != rollout.Cordoned && r.State != rollout.Drained {
+	if r.State != lifecycle.Cordoned && r.State != lifecycle.Drained {
 		b.version, b.installs, b.boot = r.Target.String(), 1, 1
 	}
 	w.records[r.Node] = r

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 // listKnownReleases returns the newest patch of each minor version of Talos when this program was built.
@@ -16,15 +17,15 @@ func listKnownReleases() (all []release.Version) {
 }
 
 // releaseFindings says how old the list of releases is, if the Image Factory could not be asked.
-func (p planner) releaseFindings(plan Plan) []Finding {
+func (p planner) releaseFindings(plan Plan) []finding.Finding {
 	if len(plan.Stops) < 2 {
 		return nil
 	}
 	switch {
 	case p.builtIn:
-		return []Finding{Find(CodeReleasesBuiltIn, "", "the Image Factory could not be queried: the intermediate versions are the latest patches that were known on %s, when provision was built", release.PatchesDate)}
+		return []finding.Finding{finding.Find(finding.CodeReleasesBuiltIn, "", "the Image Factory could not be queried: the intermediate versions are the latest patches that were known on %s, when provision was built", release.PatchesDate)}
 	case !p.ReleasesKept.IsZero():
-		return []Finding{Find(CodeReleasesKept, "", "the Image Factory could not be queried: the intermediate versions are the latest patches in the list that it returned on %s", p.ReleasesKept.UTC().Format(time.DateOnly))}
+		return []finding.Finding{finding.Find(finding.CodeReleasesKept, "", "the Image Factory could not be queried: the intermediate versions are the latest patches in the list that it returned on %s", p.ReleasesKept.UTC().Format(time.DateOnly))}
 	}
 	return nil
 }

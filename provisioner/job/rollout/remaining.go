@@ -5,15 +5,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/job/rollout/schedule"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 )
 
 // Remaining returns the nodes that a plan changes, and its estimate.
-func (p Plan) Remaining() schedule.Remaining { return p.remaining(p.Approval()) }
+func (p Plan) Remaining() api.Remaining { return p.remaining(p.Approval()) }
 
 // remaining keeps an approved node that is held at the moment, because it follows after its release.
-func (p Plan) remaining(approved approval.Plan) schedule.Remaining {
+func (p Plan) remaining(approved approval.Plan) api.Remaining {
 	changed := map[string]bool{}
 	for _, m := range approved.Machines {
 		changed[m.Node] = len(m.Changes) > 0
@@ -24,9 +24,9 @@ func (p Plan) remaining(approved approval.Plan) schedule.Remaining {
 	slices.SortStableFunc(nodes, func(a, b PlanNode) int {
 		return cmp.Compare(cmp.Or(a.Position, len(p.Nodes)+1), cmp.Or(b.Position, len(p.Nodes)+1))
 	})
-	left := schedule.Remaining{Nodes: make([]schedule.Node, 0, len(nodes)), Time: time.Now().UTC(), Work: p.EstimatedMinutes}
+	left := api.Remaining{Nodes: make([]api.RemainingNode, 0, len(nodes)), Time: time.Now().UTC(), Work: p.EstimatedMinutes}
 	for _, n := range nodes {
-		left.Nodes = append(left.Nodes, schedule.Node{Name: n.Node, Role: n.Role, Version: n.Version.String()})
+		left.Nodes = append(left.Nodes, api.RemainingNode{Name: n.Node, Role: n.Role, Version: n.Version.String()})
 	}
 	if left.Work > 0 {
 		left.Pace = time.Minute
@@ -52,8 +52,8 @@ func (p Plan) workOf(batch []string) int {
 }
 
 // estimate returns what is left when some tasks begin. The measured pace replaces the plan's assumption, also after a restart.
-func (e *rollout) estimate(plan Plan, approved approval.Plan, tasks []Task) *schedule.Remaining {
-	left, before := plan.remaining(approved), cmp.Or(e.currentRun().Remaining, &schedule.Remaining{})
+func (e *rollout) estimate(plan Plan, approved approval.Plan, tasks []Task) *api.Remaining {
+	left, before := plan.remaining(approved), cmp.Or(e.currentRun().Remaining, &api.Remaining{})
 	names := make([]string, 0, len(tasks))
 	for _, t := range tasks {
 		names = append(names, t.Record.Node)

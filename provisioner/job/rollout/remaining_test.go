@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 func (w *world) remainingNodes() (names []string) {
@@ -84,7 +85,7 @@ func TestARecordKeepsItsFailureUntilTheNodeIsUpgraded(t *testing.T) {
 				want, o.Wanted = w.records["w-1"].Error, func(context.Context, rollout.Record) error { return errors.New("reverted") }
 			}
 			err := w.confirmed(o)
-			if r := w.records["w-1"]; errors.Is(err, rollout.ErrWithdrawn) != withdrawn || r.State != rollout.Failed && r.Failure != want {
+			if r := w.records["w-1"]; errors.Is(err, rollout.ErrWithdrawn) != withdrawn || r.State != lifecycle.Failed && r.Failure != want {
 				t.Errorf("withdrawn %t: it is %s with the failure %q: %v", withdrawn, r.State, r.Failure, err)
 			}
 		})

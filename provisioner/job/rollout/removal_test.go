@@ -6,12 +6,13 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/approval"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // A system volume needs no --wipe-volumes, so only the approved plan protects the rest of its disk.
@@ -24,7 +25,7 @@ func TestI18ARemovalWipesNoDiskThatItsPlanDidNotName(t *testing.T) {
 			return w.live(func(ctx context.Context) error { return r.remove(ctx, w.options("v1.13.9"), "w-1") })
 		}
 		w.onRecord = func(record rollout.Record) {
-			if record.State == rollout.Drained {
+			if record.State == lifecycle.Drained {
 				r.volumes = []talos.Volume{{Name: "EPHEMERAL", Kind: talos.SystemVolume, Disk: "/dev/sdb", Device: "/dev/sdb1"}}
 			}
 		}
@@ -46,7 +47,7 @@ func TestI15ARemovalComparesItsDigestAgainUnderTheLocks(t *testing.T) {
 		w := newWorld(t, 3, 1, "v1.13.4")
 		r := w.inRack()
 		err := w.live(func(ctx context.Context) error {
-			request := web.RemovalRequest{Cluster: "prod", Node: "w-1", Digest: "of another installation"}
+			request := api.RemovalRequest{Cluster: "prod", Node: "w-1", Digest: "of another installation"}
 			removal, err := cluster.NewRemoval(ctx, r.clusterOptions(w.options("v1.13.9")), request, "mei")
 			if err != nil {
 				return err

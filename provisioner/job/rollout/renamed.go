@@ -3,13 +3,14 @@ package rollout
 import (
 	"slices"
 
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 )
 
 // findRenamedNodes refuses to continue a run whose exclusions or records would now apply to other machines. Both are stored
 // by node name, and the approval tells which machine had each name (I11).
-func (r *Runner) findRenamedNodes(run Run, machines []Machine) (found []Finding) {
+func (r *Runner) findRenamedNodes(run Run, machines []Machine) (found []finding.Finding) {
 	if run.Approved == nil {
 		return nil
 	}
@@ -20,7 +21,7 @@ func (r *Runner) findRenamedNodes(run Run, machines []Machine) (found []Finding)
 		}
 		joins := slices.Contains(run.Excluded, former) && !slices.Contains(r.o.Exclude, m.Name)
 		if joins || r.isInTurn(former) || r.isInTurn(m.Name) {
-			f := Find(CodeWrongMachine, m.Name, "its machine was named %s when the %s began", former, run.Software.kind().Noun)
+			f := finding.Find(finding.CodeWrongMachine, m.Name, "its machine was named %s when the %s began", former, run.Software.kind().Noun)
 			f.Hint = kinds.RestoreNamesHint(run.Cluster, run.ID)
 			found = append(found, f)
 		}

@@ -9,7 +9,9 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -36,7 +38,7 @@ func (p Plan) repaired() []string {
 	var down, up, leader []string
 	for _, n := range p.with(ActionUpgrade) {
 		switch {
-		case !slices.ContainsFunc(n.Findings, func(f Finding) bool { return f.Code == CodeRepair }):
+		case !slices.ContainsFunc(n.Findings, func(f finding.Finding) bool { return f.Code == finding.CodeRepair }):
 		case n.Leader && n.machine.relieves:
 			leader = append(leader, n.Node)
 		case p.survey.ails(n.machine), n.machine.recovers:
@@ -63,14 +65,14 @@ func putRepairsFirst(batches [][]string, repaired []string) (ordered [][]string)
 }
 
 // checkRepair announces a repair.
-func checkRepair(p planner, m Machine, _ *PlanNode) []Finding {
+func checkRepair(p planner, m Machine, _ *PlanNode) []finding.Finding {
 	if !m.repair {
 		return nil
 	}
 	if m.relieves {
-		f := Find(CodeRepair, m.Name, "etcd takes no writes, so the node is not drained, and only the quorum is checked; NOSPACE is disarmed when every member has room")
+		f := finding.Find(finding.CodeRepair, m.Name, "etcd takes no writes, so the node is not drained, and only the quorum is checked; NOSPACE is disarmed when every member has room")
 		f.Hint = "" // to exclude a member would keep the alarm
-		return []Finding{f}
+		return []finding.Finding{f}
 	}
 	text := "this is a repair: it goes first and alone, even if the cluster is unhealthy or a check fails; other nodes wait until the cluster is healthy"
 	if m.repairsQuorum {
@@ -82,7 +84,7 @@ func checkRepair(p planner, m Machine, _ *PlanNode) []Finding {
 	if p.NoDrain && m.Last.Cordoned {
 		text += "; with --no-drain it stays cordoned"
 	}
-	return []Finding{Find(CodeRepair, m.Name, "%s", text)}
+	return []finding.Finding{finding.Find(finding.CodeRepair, m.Name, "%s", text)}
 }
 
 // repairAlone completes the hint for a node that the gates keep from its new config.
@@ -97,7 +99,7 @@ func repairAlone(cluster string, m Machine) string {
 func (p planner) allowRepairs(plan *Plan) {
 	for i, n := range plan.Nodes {
 		if n.machine.recovers && n.Action == ActionHold { // the note would promise a network boot
-			plan.Nodes[i].Findings = slices.DeleteFunc(n.Findings, func(f Finding) bool { return f.Code == CodeRepair })
+			plan.Nodes[i].Findings = slices.DeleteFunc(n.Findings, func(f finding.Finding) bool { return f.Code == finding.CodeRepair })
 		}
 	}
 	repaired := plan.repaired()
@@ -107,10 +109,10 @@ func (p planner) allowRepairs(plan *Plan) {
 		}
 		return
 	}
-	waive := func(found []Finding) {
+	waive := func(found []finding.Finding) {
 		for i, f := range found {
-			if f.Blocks == ScopeRun && (transient[f.Code] || f.Code == CodeEtcdAlarm || f.Code == CodeEtcdTwo) {
-				found[i].Blocks, found[i].Hint = ScopeNote, ""
+			if f.Blocks == finding.ScopeRun && (transient[f.Code] || f.Code == finding.CodeEtcdAlarm || f.Code == finding.CodeEtcdTwo) {
+				found[i].Blocks, found[i].Hint = finding.ScopeNote, ""
 			}
 		}
 	}
@@ -125,7 +127,9 @@ func (p planner) allowRepairs(plan *Plan) {
 
 // offerRepair adds the command for a repair to the finding that a node is unhealthy.
 func (p planner) offerRepair(n PlanNode) {
-	i := slices.IndexFunc(n.Findings, func(f Finding) bool { return f.Code == CodeNotRunning || f.Code == CodeNotReady })
+	i := slices.IndexFunc(n.Findings, func(f finding.Finding) bool {
+		return f.Code == finding.CodeNotRunning || f.Code == finding.CodeNotReady
+	})
 
 	switch {
 	case i < 0:
@@ -141,10 +145,10 @@ func (p planner) offerRepair(n PlanNode) {
 
 // quorumFindings returns the reason not to repair a control plane now (I13). There is none if its etcd is known to be down,
 // or if the others have a quorum without it. A member that only fails to answer us may still vote (I14).
-func quorumFindings(s Survey, cluster, name string, seen talos.Running, reboots bool, maxLag uint64) []Finding {
+func quorumFindings(s Survey, cluster, name string, seen talos.Running, reboots bool, maxLag uint64) []finding.Finding {
 	usual := s.findEtcdProblems(cluster, maxLag)
 	if s.Etcd.NoSpace() { // a full member still votes
-		usual = slices.DeleteFunc(usual, func(f Finding) bool { return f.Code == CodeEtcdAlarm })
+		usual = slices.DeleteFunc(usual, func(f finding.Finding) bool { return f.Code == finding.CodeEtcdAlarm })
 	}
 	if !reboots {
 		usual = withoutTwoMembers(usual)
@@ -170,7 +174,7 @@ func quorumFindings(s Survey, cluster, name string, seen talos.Running, reboots 
 	if len(usual) == 0 || down || isAlone || others >= needed {
 		return nil
 	}
-	return []Finding{Find(CodeQuorum, name, "etcd may need its member for the quorum: %s known to be healthy", english.Plural(others, "other member is", "other members are"))}
+	return []finding.Finding{finding.Find(finding.CodeQuorum, name, "etcd may need its member for the quorum: %s known to be healthy", english.Plural(others, "other member is", "other members are"))}
 }
 
 // isWorkingMember reports whether a control plane shows no sign of the failure for which it is repaired.
@@ -185,7 +189,7 @@ func (r *Runner) asRepair(m Machine, record *Record) {
 		return
 	}
 	record.Message = "repair: " + record.Message
-	if last := r.lastRecord(m); last.State != Upgraded && !m.relieves {
+	if last := r.lastRecord(m); last.State != lifecycle.Upgraded && !m.relieves {
 		record.Probes = last.Probes
 		record.Workloads = last.Workloads
 	}
@@ -202,7 +206,7 @@ func (r *Runner) asRepair(m Machine, record *Record) {
 }
 
 // unhealthy is Runner.unhealthy for a step in the middle of a turn.
-func (n *node) unhealthy(ctx context.Context, finishing string) ([]Finding, error) {
+func (n *node) unhealthy(ctx context.Context, finishing string) ([]finding.Finding, error) {
 	if n.record.Repair {
 		return nil, nil
 	}
@@ -210,17 +214,17 @@ func (n *node) unhealthy(ctx context.Context, finishing string) ([]Finding, erro
 }
 
 // ifEvictable skips a step of the drain if the node of a repair cannot end its pods, or Kubernetes is down.
-func ifEvictable(step handler, next State) handler {
+func ifEvictable(step handler, next lifecycle.State) handler {
 	return func(ctx context.Context, n *node) (transition, error) {
 		if !n.record.Repair || n.record.KubernetesName == "" {
 			return step(ctx, n)
 		}
 		switch object, err := n.r.nodeObject(ctx, n.record.KubernetesName); {
-		case err != nil && next == Cordoned:
+		case err != nil && next == lifecycle.Cordoned:
 			return transition{State: next, Message: fmt.Sprintf("%s: %v", kinds.NotCordoned, err)}, ctx.Err()
 		case err != nil:
 			return transition{State: next, Message: fmt.Sprintf("%s: %v", kinds.NotDrained, err)}, ctx.Err()
-		case !object.Ready && next == Drained:
+		case !object.Ready && next == lifecycle.Drained:
 			return transition{State: next, Message: kinds.NotDrained + ", because it is not Ready"}, nil
 		}
 		return step(ctx, n)

@@ -14,13 +14,15 @@ import (
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // check is a check of the user, without hooks, that fails while any node is sick.
 type check struct {
-	rollout.Custom
+	guard.Custom
 	w    *world
 	sick func(*box) bool
 }
@@ -31,7 +33,7 @@ func (check) ListChecks() maintenance.Checks { return nil }
 
 func (check) Around(string) []string { return nil }
 
-func (c check) Look(ctx context.Context, _ []string) []rollout.Checked {
+func (c check) Look(ctx context.Context, _ []string) []guard.Checked {
 	err := c.w.do(ctx, "Look", "", func() error {
 		for _, b := range c.w.boxes {
 			if c.sick(b) {
@@ -40,7 +42,7 @@ func (c check) Look(ctx context.Context, _ []string) []rollout.Checked {
 		}
 		return nil
 	})
-	return []rollout.Checked{{Check: "storage", Err: err, Patience: patience}}
+	return []guard.Checked{{Check: "storage", Err: err, Patience: patience}}
 }
 
 // applyPlan is `config apply`: a plan, and a run if that is admitted.
@@ -195,7 +197,7 @@ func TestI13ARepairTakesNoMemberDownThatTheQuorumNeeds(t *testing.T) {
 			w.boxes["cp-3"].away = !late
 			w.onCall = func(call, _ string) { w.boxes["cp-3"].away = w.boxes["cp-3"].away || call == "Drain" }
 			plan, _, err := applyPlan(w, o)
-			if err == nil || w.boxes["cp-2"].orders != 1 || !late && cluster.Codes(plan.Blocked()) != string(rollout.CodeQuorum) {
+			if err == nil || w.boxes["cp-2"].orders != 1 || !late && cluster.Codes(plan.Blocked()) != string(finding.CodeQuorum) {
 				t.Errorf("the run ended with %v after %d reboots, and its plan has %v", err, w.boxes["cp-2"].orders, plan.All())
 			}
 			w.sound()

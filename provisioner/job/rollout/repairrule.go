@@ -8,6 +8,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/state/approval"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -48,7 +49,7 @@ func (r *Runner) isQuorumRepair(s Survey, m Machine) bool {
 
 // continuesQuorumRepair reports whether an interrupted run was to send a node this very config while etcd had no leader.
 func (r *Runner) continuesQuorumRepair(m Machine) bool {
-	if r.continued == nil || m.Last.State == Upgraded {
+	if r.continued == nil || m.Last.State == lifecycle.Upgraded {
 		return false
 	}
 
@@ -94,24 +95,24 @@ func (r *Runner) differs(m Machine) bool {
 func (r *Runner) replacesUnconfirmed(ctx context.Context, s Survey, m Machine) bool {
 	last := r.lastRecord(m)
 	switch {
-	case last.Repair && last.State != Upgraded && !m.InFlight, m.correctsManifests():
+	case last.Repair && last.State != lifecycle.Upgraded && !m.InFlight, m.correctsManifests():
 		return true
 	case r.isPreempted(last), !last.isUnconfirmed(m.Running), last.Config != "" && last.Config == m.Drift.Digest:
 		return false
 	case last.Repair, s.ails(m), m.unconverged(), last.failedAfterUncordon():
 		return true
 	case last.Config != "":
-		return last.State == Failed || r.isReverted(ctx, last)
+		return last.State == lifecycle.Failed || r.isReverted(ctx, last)
 	}
-	return last.State == Failed && last.Cordoned || r.o.Target.Compare(last.From) <= 0
+	return last.State == lifecycle.Failed && last.Cordoned || r.o.Target.Compare(last.From) <= 0
 }
 
 // isUnconfirmed reports whether a node runs the change of a turn that has failed or was interrupted.
 func (r Record) isUnconfirmed(seen talos.Running) bool {
 	if r.Config == "" {
-		return r.BootID != "" && r.State != Upgraded && r.runsTarget(seen)
+		return r.BootID != "" && r.State != lifecycle.Upgraded && r.runsTarget(seen)
 	}
-	mayStillReboot := r.State != Failed && r.Disruption == DisruptionReboot && !booted(r, seen)
+	mayStillReboot := r.State != lifecycle.Failed && r.Disruption == DisruptionReboot && !booted(r, seen)
 	return r.mayRunConfig() && !mayStillReboot
 }
 
@@ -150,10 +151,10 @@ func (r Record) mayRunConfig() bool {
 	if r.Config == "" || !r.touched() {
 		return false
 	}
-	if r.State == Failed {
+	if r.State == lifecycle.Failed {
 		r.State, r.Step = r.FailedIn, r.FailedStep
 	}
-	return r.applied() || r.State == Uncordoned || r.Verdict == VerdictStranded
+	return r.applied() || r.State == lifecycle.Uncordoned || r.Verdict == VerdictStranded
 }
 
 // runsTarget reports whether a node has booted the Talos of its turn.

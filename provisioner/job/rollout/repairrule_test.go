@@ -11,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -22,7 +23,7 @@ func TestI24OnlyTheWayBackFromAnInterruptedTurnPassesAFailingCheck(t *testing.T)
 			o := w.options("v1.13.4")
 			o.Configs, o.Custom = configsOf(w, "/slow"), checkOf(w, func(b *box) bool { return b.config.late == "slow" })
 			w.onRecord = func(r rollout.Record) {
-				if r.State == rollout.Uncordoned && r.Config == "/slow" {
+				if r.State == lifecycle.Uncordoned && r.Config == "/slow" {
 					w.cancel()
 				}
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/state/approval"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -90,7 +91,7 @@ func (n *node) mayPowerCycle(ctx context.Context) error {
 }
 
 func orderPowerCycle(reason string) transition {
-	return transition{State: Rebooting, Step: stepPowerCycling, Message: reason + ": power cycling it", Change: func(r *Record) { r.Rescued = true }}
+	return transition{State: lifecycle.Rebooting, Step: stepPowerCycling, Message: reason + ": power cycling it", Change: func(r *Record) { r.Rescued = true }}
 }
 
 // powerCycle does nothing in a resumed process, because the earlier process may have power cycled the machine already.

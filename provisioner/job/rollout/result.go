@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 // Run returns these errors to callers who act on them.
@@ -37,13 +38,13 @@ type Result struct {
 	// Nodes are those that the run began with, or held.
 	Nodes []Record `json:"nodes"`
 	// Findings are the reasons why the run did not begin, or did not continue.
-	Findings []Finding `json:"findings,omitempty"`
+	Findings []finding.Finding `json:"findings,omitempty"`
 }
 
 // parked is the error of a run that does not continue, with the reasons.
 type parked struct {
 	cluster string
-	found   []Finding
+	found   []finding.Finding
 }
 
 func (p *parked) Error() string {
@@ -52,7 +53,7 @@ func (p *parked) Error() string {
 func (p *parked) Unwrap() error { return ErrParked }
 
 // Parked returns the error of a run that does not continue.
-func Parked(cluster string, found []Finding) error { return &parked{cluster, found} }
+func Parked(cluster string, found []finding.Finding) error { return &parked{cluster, found} }
 
 // Cordoned names the nodes that this run has left cordoned.
 func (r Result) Cordoned() []string {

@@ -9,6 +9,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/components"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -38,7 +40,7 @@ func TestContinuingSkipsTheManifestsThatHaveFailed(t *testing.T) {
 			t.Fatal(err)
 		}
 		o.Continue, o.Manifests, o.SkipManifests = true, components.ManifestsSkip, true
-		if _, err := w.carryOut(runner); err != nil || w.unfinished() || w.records["cp-1"].State != rollout.Upgraded {
+		if _, err := w.carryOut(runner); err != nil || w.unfinished() || w.records["cp-1"].State != lifecycle.Upgraded {
 			t.Errorf("cp-1 is %s: %v", w.records["cp-1"].State, err)
 		}
 	})
@@ -48,11 +50,11 @@ func TestAnOptionOfContinueReachesTheFailedNodeOrIsRefused(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		change  func(*rollout.Options)
-		refusal rollout.Code
+		refusal finding.Code
 	}{
 		"--api":      {change: func(o *rollout.Options) { o.API = talos.Legacy }},
-		"--no-drain": {func(o *rollout.Options) { o.NoDrain, o.Kubernetes = true, nil }, rollout.CodeNeedsUncordon},
-		"--method":   {func(o *rollout.Options) { o.NetBoot = noNetBoot{"w-1", errors.New("no BMC")} }, rollout.CodeNetBoot},
+		"--no-drain": {func(o *rollout.Options) { o.NoDrain, o.Kubernetes = true, nil }, finding.CodeNeedsUncordon},
+		"--method":   {func(o *rollout.Options) { o.NetBoot = noNetBoot{"w-1", errors.New("no BMC")} }, finding.CodeNetBoot},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 3, 1, "v1.13.4")

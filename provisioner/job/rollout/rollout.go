@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/release"
-	"github.com/talos-provision/provision/provisioner/job/rollout/schedule"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
@@ -24,7 +25,7 @@ type rollout struct {
 	ended   chan outcome
 	// finished are the tasks that this process has finished.
 	finished map[taskKey]bool
-	meter    schedule.Meter
+	meter    api.Meter
 }
 
 // outcome is how the task of a node ended. An error ends the run.
@@ -42,7 +43,7 @@ func keyOf(r Record) taskKey { return taskKey{r.Node, r.Component, r.Config, r.T
 
 // rollOut carries out every task. It first finishes those that an earlier process has begun, and only repairs come before
 // that. Before each further task it makes a new plan, because nodes come and go, and another member may lead etcd.
-func (e *rollout) rollOut(ctx context.Context) ([]Finding, error) {
+func (e *rollout) rollOut(ctx context.Context) ([]finding.Finding, error) {
 	for repairing := true; ; {
 		if repairing {
 			var err error
@@ -138,7 +139,7 @@ func (e *rollout) keepFilled(ctx context.Context, refill bool, err error) error 
 		select {
 		case o := <-e.ended:
 			delete(e.running, o.record.Node)
-			e.finished[keyOf(o.record)] = o.record.State != Held && o.record.State != Pending && o.err == nil
+			e.finished[keyOf(o.record)] = o.record.State != lifecycle.Held && o.record.State != lifecycle.Pending && o.err == nil
 			if err == nil || errors.Is(o.err, ErrFailed) && !errors.Is(err, ErrFailed) {
 				err = o.err
 			}
@@ -187,7 +188,7 @@ func (e *rollout) admit(ctx context.Context, plan Plan, tasks []Task) error {
 			return err
 		}
 		old := e.recordOf(t.Record.Node)
-		if e.finished[keyOf(t.Record)] || old.State == Upgraded && keyOf(old) == keyOf(t.Record) {
+		if e.finished[keyOf(t.Record)] || old.State == lifecycle.Upgraded && keyOf(old) == keyOf(t.Record) {
 			return fmt.Errorf("cluster %s: %w: this run finished %s at %s, but the node needs the change again and runs %s; find out what is changing it", e.o.Cluster, ErrParked, old.Node, t.Record.Target, t.Record.From)
 		}
 	}
@@ -204,7 +205,7 @@ func (e *rollout) admit(ctx context.Context, plan Plan, tasks []Task) error {
 	batch, together := make([]*node, 0, len(tasks)), newWave(tasks)
 	for _, t := range tasks {
 		n := &node{r: e.Runner, task: t, record: t.Record, began: time.Now(), wave: together}
-		if err := n.enter(ctx, transition{State: Gated, Message: "starting: " + t.Record.Message}); err != nil {
+		if err := n.enter(ctx, transition{State: lifecycle.Gated, Message: "starting: " + t.Record.Message}); err != nil {
 			return err
 		}
 		batch = append(batch, n)
@@ -222,7 +223,7 @@ func (e *rollout) start(ctx context.Context, batch []*node) error {
 		go func() {
 			err := lifecycle.Drive(ctx, n, courses[n.record.Disruption])
 			e.rest(n.record.Node)
-			n.wave.leave(n.record.Node, n.record.State == Failed)
+			n.wave.leave(n.record.Node, n.record.State == lifecycle.Failed)
 			if err == nil {
 				err = errors.Join(e.Ended(ctx, []Record{n.record}), n.stopped)
 			}
@@ -261,7 +262,7 @@ func (e *rollout) finishBegun(ctx context.Context, chosen func(Record) bool) err
 	}
 	batches := [][]*node{nil} // the workers together, and never two control planes at the same time
 	for _, n := range begun {
-		if n.record.State == Failed {
+		if n.record.State == lifecycle.Failed {
 			if err := n.retry(ctx); err != nil {
 				return err
 			}
@@ -281,25 +282,25 @@ func (e *rollout) finishBegun(ctx context.Context, chosen func(Record) bool) err
 }
 
 // conclude ends the run when no task is left. It stores why the remaining nodes were held.
-func (e *rollout) conclude(ctx context.Context, plan Plan) ([]Finding, error) {
+func (e *rollout) conclude(ctx context.Context, plan Plan) ([]finding.Finding, error) {
 	if e.currentRun().preempted() != nil && plan.Has(ActionHold) { // the record of a held node replaces that of the stopped run
 		if err := e.saveRun(ctx, func(*Run) {}); err != nil {
 			return nil, err
 		}
 	}
-	var found []Finding
+	var found []finding.Finding
 	for _, p := range plan.Nodes {
 		n := &node{r: e.Runner, record: e.recordOf(p.Node)}
 		var err error
 		switch old := n.record; {
-		case p.Action == ActionDone && old.State == Gated && (old.Disruption == DisruptionNone || old.More): // it expected a further task
+		case p.Action == ActionDone && old.State == lifecycle.Gated && (old.Disruption == DisruptionNone || old.More): // it expected a further task
 			err = n.enter(ctx, n.upgraded())
-		case p.Action != ActionHold, old.State == Upgraded && (old.Target == e.o.Target || e.o.Target == release.Version{}): // it was held afterwards
+		case p.Action != ActionHold, old.State == lifecycle.Upgraded && (old.Target == e.o.Target || e.o.Target == release.Version{}): // it was held afterwards
 		default:
-			reasons := blocking(p.Findings, ScopeNode)
+			reasons := blocking(p.Findings, finding.ScopeNode)
 			found = append(found, reasons...)
 			n.record = Record{
-				Cluster: e.o.Cluster, Node: p.Node, Run: e.runID(), Host: p.Host, Role: p.Role, State: Pending, Since: time.Now().UTC(),
+				Cluster: e.o.Cluster, Node: p.Node, Run: e.runID(), Host: p.Host, Role: p.Role, State: lifecycle.Pending, Since: time.Now().UTC(),
 				From: p.Version, Target: e.o.Target, Schematic: p.TargetSchematic,
 			}
 			err = n.enter(ctx, heldFor(reasons))
@@ -315,6 +316,6 @@ func (e *rollout) conclude(ctx context.Context, plan Plan) ([]Finding, error) {
 }
 
 // heldFor returns the transition of a node that is left as it is.
-func heldFor(reasons []Finding) transition {
-	return transition{State: Held, Message: textOf(reasons), Change: func(r *Record) { r.Error, r.Hint = reasons[0].Text, reasons[0].Hint }}
+func heldFor(reasons []finding.Finding) transition {
+	return transition{State: lifecycle.Held, Message: textOf(reasons), Change: func(r *Record) { r.Error, r.Hint = reasons[0].Text, reasons[0].Hint }}
 }

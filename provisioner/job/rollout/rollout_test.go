@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -79,7 +80,7 @@ func TestNoWorkerTakesAFreePlaceAfterAFailure(t *testing.T) {
 		o := w.options("v1.13.9")
 		o.MaxUnavailable, _ = lifecycle.ParseShare("2")
 		result, err := w.upgrade(o)
-		if !errors.Is(err, rollout.ErrFailed) || len(result.Nodes) != 2 || result.Nodes[1].State != rollout.Upgraded {
+		if !errors.Is(err, rollout.ErrFailed) || len(result.Nodes) != 2 || result.Nodes[1].State != lifecycle.Upgraded {
 			t.Errorf("%v, with the nodes %+v", err, result.Nodes)
 		}
 	})
@@ -109,7 +110,7 @@ func TestANodeThatIsHeldAfterItsUpgradeCountsAsUpgraded(t *testing.T) {
 				w.boxes["w-1"].Held = "mei holds it"
 			}
 		}
-		if _, err := w.upgrade(w.options("v1.13.9")); err != nil || w.records["w-1"].State != rollout.Upgraded {
+		if _, err := w.upgrade(w.options("v1.13.9")); err != nil || w.records["w-1"].State != lifecycle.Upgraded {
 			t.Errorf("%v, and w-1 is %s", err, w.records["w-1"].State)
 		}
 	})
@@ -120,10 +121,10 @@ func TestNodesGoBackOnlyIfAPersonAllowsItAndTheInstallerAccepts(t *testing.T) {
 	for _, tt := range []struct {
 		target    string
 		downgrade bool
-		refused   rollout.Code
-	}{{"v1.13.4", false, rollout.CodeDowngrade}, {"v1.13.4", true, ""}, {"v1.11.6", true, rollout.CodeIncompatible}} {
+		refused   finding.Code
+	}{{"v1.13.4", false, finding.CodeDowngrade}, {"v1.13.4", true, ""}, {"v1.11.6", true, finding.CodeIncompatible}} {
 		plan := rollout.MakePlan(rollout.Options{Target: version(t, tt.target), Downgrade: tt.downgrade}, goodSurvey(3, 1, "v1.13.9"))
-		var refused rollout.Code
+		var refused finding.Code
 		if blocked := plan.Blocked(); len(blocked) > 0 {
 			refused = blocked[0].Code
 		}
@@ -139,7 +140,7 @@ func TestAHeldControlPlanePreventsAnUpgradeOfKubernetes(t *testing.T) {
 		w := newWorld(t, 3, 1, "v1.13.4")
 		w.boxes["cp-2"].Held = "mei holds it"
 		result, err := w.carryOut(func() (*rollout.Runner, error) { return kubernetesRunner(w, w.options("v1.13.9")) })
-		if !errors.Is(err, rollout.ErrParked) || result.Findings[0].Code != rollout.CodeControlPlaneLeftOut || len(w.records) > 0 {
+		if !errors.Is(err, rollout.ErrParked) || result.Findings[0].Code != finding.CodeControlPlaneLeftOut || len(w.records) > 0 {
 			t.Fatalf("%v, after the records %+v", err, w.records)
 		}
 		if hint := result.Findings[0].Hint; !strings.Contains(hint, "provision release cp-2 --cluster "+result.Cluster) {
@@ -152,17 +153,17 @@ func TestAHeldControlPlanePreventsAnUpgradeOfKubernetes(t *testing.T) {
 func TestI8AnUpgradeOfKubernetesThatSchema4LeftUnfinishedContinues(t *testing.T) {
 	t.Parallel()
 	for _, old := range []rollout.Record{
-		{State: rollout.Held},
-		{State: rollout.Gated},
-		{State: rollout.Gated, Step: "kube-apiserver"},
-		{State: rollout.Verifying, Step: "kube-apiserver"},
-		{State: rollout.Failed, FailedIn: rollout.Upgrading, FailedStep: "kube-scheduler", Verdict: rollout.VerdictComponent},
+		{State: lifecycle.Held},
+		{State: lifecycle.Gated},
+		{State: lifecycle.Gated, Step: "kube-apiserver"},
+		{State: lifecycle.Verifying, Step: "kube-apiserver"},
+		{State: lifecycle.Failed, FailedIn: lifecycle.Upgrading, FailedStep: "kube-scheduler", Verdict: rollout.VerdictComponent},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w, target := newWorld(t, 3, 1, "v1.13.4"), version(t, newKubernetes)
 			old.Cluster, old.Node, old.Run, old.Host, old.Role, old.KubernetesName, old.Target = "prod", "cp-1", "old", "10.0.0.1", rollout.ControlPlane, "k-cp-1", target
 			w.run, w.records["cp-1"] = rollout.Run{ID: "old", Cluster: "prod", Software: rollout.SoftwareKubernetes, Target: target}, old
-			if old.State == rollout.Verifying {
+			if old.State == lifecycle.Verifying {
 				w.boxes["cp-1"].replaced = []talos.Component{talos.APIServer}
 				w.boxes["cp-1"].versions[talos.APIServer] = newKubernetes
 			}
@@ -170,7 +171,7 @@ func TestI8AnUpgradeOfKubernetesThatSchema4LeftUnfinishedContinues(t *testing.T)
 			o.Continue = true
 			_, err := w.carryOut(func() (*rollout.Runner, error) { return kubernetesRunner(w, o) })
 			for name, b := range w.boxes {
-				if err != nil || len(b.replaced) != len(b.components()) || b.boot > 0 || w.records[name].State != rollout.Upgraded || w.manifests != 1 {
+				if err != nil || len(b.replaced) != len(b.components()) || b.boot > 0 || w.records[name].State != lifecycle.Upgraded || w.manifests != 1 {
 					t.Errorf("from %s %q: %v; %s is %s, with the new %v", old.State, old.Step, err, name, w.records[name].State, b.replaced)
 				}
 			}
@@ -220,7 +221,7 @@ func TestAPanicFailsItsNodeAndNotTheProcess(t *testing.T) {
 			}
 		}
 		_, err := w.upgrade(w.options("v1.13.9"))
-		if r := w.records["w-1"]; !errors.Is(err, rollout.ErrFailed) || r.State != rollout.Failed || !strings.Contains(r.Error, "out of range") {
+		if r := w.records["w-1"]; !errors.Is(err, rollout.ErrFailed) || r.State != lifecycle.Failed || !strings.Contains(r.Error, "out of range") {
 			t.Errorf("%v, and the record %+v", err, r)
 		}
 	})
@@ -250,7 +251,7 @@ func TestNoControlPlaneChangesWithoutTheOneSnapshotOfItsRun(t *testing.T) {
 		o := w.options("v1.13.9")
 		o.Snapshots, w.broken["Snapshot"] = safe{w, &taken}, errors.New("no space left on device")
 		result, err := w.upgrade(o)
-		if !errors.Is(err, rollout.ErrParked) || result.Findings[0].Code != rollout.CodeSnapshot || len(result.Nodes) != 1 {
+		if !errors.Is(err, rollout.ErrParked) || result.Findings[0].Code != finding.CodeSnapshot || len(result.Nodes) != 1 {
 			t.Fatalf("%v, with %+v", err, result)
 		}
 		delete(w.broken, "Snapshot")

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
@@ -20,7 +21,7 @@ func (r *Runner) Run(ctx context.Context) (result Result, err error) {
 	}
 	r.drains = newDrainChecks(r.o.Kubernetes)
 	defer func() { r.drains = nil }()
-	return r.Carry(ctx, func(ctx context.Context, _ []Record) ([]Record, []Finding, error) {
+	return r.Carry(ctx, func(ctx context.Context, _ []Record) ([]Record, []finding.Finding, error) {
 		e := rollout{Runner: r, running: map[string]Task{}, ended: make(chan outcome), finished: map[taskKey]bool{}}
 		found, err := e.rollOut(ctx)
 		return r.records(), slices.Concat(found, r.unrecovered.list(), r.coverage.describe()), err
@@ -29,7 +30,7 @@ func (r *Runner) Run(ctx context.Context) (result Result, err error) {
 
 // Way upgrades the nodes of a run. It gets the records that an earlier process has stored. It returns the new records,
 // and the findings that stopped it.
-type Way func(ctx context.Context, records []Record) ([]Record, []Finding, error)
+type Way func(ctx context.Context, records []Record) ([]Record, []finding.Finding, error)
 
 // Carry begins or resumes a run, calls way, and stores how the run ended. During that time, no other run of the cluster
 // can begin.
@@ -38,7 +39,7 @@ func (r *Runner) Carry(ctx context.Context, way Way) (result Result, err error) 
 	for i, locker := range append([]Locker{r.o.Store}, r.o.Locks...) {
 		switch err := r.lock(ctx, locker); {
 		case err == nil:
-		case i > 0 && r.repairsAPI && !errors.Is(err, guard.ErrLocked): // no other controller can take a Lease now either
+		case i > 0 && r.repairsAPI && !errors.Is(err, workloads.ErrLocked): // no other controller can take a Lease now either
 			r.unlocked = append(r.unlocked, locker)
 		default:
 			return Result{Cluster: r.o.Cluster, Target: r.o.Target}, err

@@ -11,7 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -54,7 +55,7 @@ func TestUpgradesAClusterOneMinor(t *testing.T) {
 		w.sound()
 		var order []string
 		for _, e := range w.events {
-			if e.State == string(rollout.Upgraded) {
+			if e.State == string(lifecycle.Upgraded) {
 				order = append(order, e.Node)
 			}
 		}
@@ -181,7 +182,7 @@ func TestNodesOfOthersDoNotFailTheHealthCheck(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 1, "v1.13.4")
-		w.strangers = []guard.KubernetesNode{{Name: "edge-9", Addresses: []string{"10.0.9.9"}, Ready: false}}
+		w.strangers = []workloads.KubernetesNode{{Name: "edge-9", Addresses: []string{"10.0.9.9"}, Ready: false}}
 		w.upgradesUnderChecks(t, func(string, string) {})
 	})
 }
@@ -234,7 +235,7 @@ func TestWaitsUntilVolumesAreDetached(t *testing.T) {
 	}{
 		{"soon", 2 * time.Minute, nil, rollout.VerdictUpgraded, waits},
 		{"never", time.Hour, nil, rollout.VerdictUpgraded, "drained; these volumes stay attached"},
-		{"nobody may look", 0, guard.ErrVolumesHidden, rollout.VerdictUpgraded, "drained; it is unknown"},
+		{"nobody may look", 0, workloads.ErrVolumesHidden, rollout.VerdictUpgraded, "drained; it is unknown"},
 		{"the API is away", 0, errors.New("refused"), rollout.VerdictDrain, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -321,10 +322,10 @@ func TestHeldNodesAreReportedAndTheOthersGo(t *testing.T) {
 		if !errors.Is(err, rollout.ErrHeld) || result.Complete {
 			t.Fatal(err)
 		}
-		if w.boxes["w-1"].installs != 0 || w.boxes["w-2"].version != "v1.13.9" || w.records["w-1"].State != rollout.Held {
+		if w.boxes["w-1"].installs != 0 || w.boxes["w-2"].version != "v1.13.9" || w.records["w-1"].State != lifecycle.Held {
 			t.Errorf("%+v", w.records["w-1"])
 		}
-		if len(result.Findings) != 1 || result.Findings[0].Code != rollout.CodeSecureBootSwitch {
+		if len(result.Findings) != 1 || result.Findings[0].Code != finding.CodeSecureBootSwitch {
 			t.Error(result.Findings)
 		}
 	})

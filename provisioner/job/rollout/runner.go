@@ -16,8 +16,10 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // Runner changes one cluster.
@@ -121,11 +123,11 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 	if kind := run.Software.kind(); other {
 		plan.Findings = append(plan.Findings, unfinishedFinding(run))
 	} else if kept := namesExcept(run.Excluded, unselected); len(kept) > 0 {
-		plan.Findings = append(plan.Findings, Find(CodeStillExcluded, "", "the unfinished %s excludes %s", kind.Noun, strings.Join(kept, ", ")))
+		plan.Findings = append(plan.Findings, finding.Find(finding.CodeStillExcluded, "", "the unfinished %s excludes %s", kind.Noun, strings.Join(kept, ", ")))
 	}
 	if r.preempts != nil {
 		f := unfinishedFinding(r.preempts.Run)
-		f.Blocks = ScopeNote
+		f.Blocks = finding.ScopeNote
 		f.Text += "; this change goes first, and leaves it open"
 		plan.Findings = append(plan.Findings, f)
 	}
@@ -141,9 +143,9 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 	return plan, nil
 }
 
-func unfinishedFinding(run Run) Finding {
+func unfinishedFinding(run Run) finding.Finding {
 	title := kinds.Fill(run.Software.kind().Title, "{cluster}", run.Cluster, "{to}", run.Target.String())
-	return Find(CodeUnfinished, "", "the %s is unfinished (%s)", title, run.ID).in(run.Cluster)
+	return finding.Find(finding.CodeUnfinished, "", "the %s is unfinished (%s)", title, run.ID).About(run.Cluster, "")
 }
 
 // loadUnfinished returns the cluster's unfinished run, or the zero Run. other is true if it has another kind or target.
@@ -198,7 +200,7 @@ func (r *Runner) settleExclusions(run Run, records []Record) {
 	for _, n := range records {
 		before := n
 		before.State, before.Step = n.FailedIn, n.FailedStep
-		if broken := n.State == Failed && before.applied(); n.touched() && !broken && slices.Contains(r.o.ExcludedByInventory, n.Node) {
+		if broken := n.State == lifecycle.Failed && before.applied(); n.touched() && !broken && slices.Contains(r.o.ExcludedByInventory, n.Node) {
 			r.excludedInTurn = append(r.excludedInTurn, n.Node)
 		}
 	}
@@ -217,7 +219,7 @@ func (r *Runner) plan(ctx context.Context, finishing string) (Plan, error) {
 		return Plan{}, err
 	}
 	approved, policy := r.currentRun().Approved, r.policy()
-	var down []Finding
+	var down []finding.Finding
 	for i := range s.Machines {
 		m := &s.Machines[i]
 		m.Last = r.recordOf(m.Name)
@@ -226,7 +228,7 @@ func (r *Runner) plan(ctx context.Context, finishing string) (Plan, error) {
 			r.skips.LoadOrStore("skipping "+m.Name+", which the approved plan does not include, or the inventory has excluded since", false)
 			// Nobody has told the run to go on without a node that has only joined or was released.
 			if k := m.Kubernetes; k != nil && !k.Ready && !slices.Contains(policy.Exclude, m.Name) {
-				down = append(down, Find(CodeNotReady, m.Name, "its Node object %s is not Ready", k.Name))
+				down = append(down, finding.Find(finding.CodeNotReady, m.Name, "its Node object %s is not Ready", k.Name))
 			}
 		}
 	}
@@ -258,7 +260,7 @@ func (r *Runner) records() []Record {
 
 // hasFailed says whether a node of the run has failed.
 func (r *Runner) hasFailed() bool {
-	return slices.ContainsFunc(r.records(), func(n Record) bool { return n.State == Failed && !slices.Contains(r.o.Exclude, n.Node) })
+	return slices.ContainsFunc(r.records(), func(n Record) bool { return n.State == lifecycle.Failed && !slices.Contains(r.o.Exclude, n.Node) })
 }
 
 // controlPlanes returns the number of control planes.
@@ -286,7 +288,7 @@ func (r *Runner) track(record Record) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.latest[record.Node] = record
-	r.unavailable[record.Node] = record.touched() && record.State != Uncordoned && record.State != Failed
+	r.unavailable[record.Node] = record.touched() && record.State != lifecycle.Uncordoned && record.State != lifecycle.Failed
 }
 
 // rest notes that nothing more is done to a node. Other nodes would wait in vain for it to make a check pass.

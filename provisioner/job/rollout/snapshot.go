@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/approval"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -32,7 +34,7 @@ func (r *Runner) planSnapshot(plan *Plan, run Run) {
 	switch {
 	case r.o.Snapshots == nil || !changesControlPlane || run.Snapshot != "":
 	case r.skipsSnapshot(run):
-		plan.Findings = append(plan.Findings, Find(CodeNoSnapshot, "", "accepted risk (--no-snapshot): control planes change without an etcd snapshot").in(r.o.Cluster))
+		plan.Findings = append(plan.Findings, finding.Find(finding.CodeNoSnapshot, "", "accepted risk (--no-snapshot): control planes change without an etcd snapshot").About(r.o.Cluster, ""))
 	default:
 		plan.Snapshot = r.o.Snapshots.Folder()
 	}
@@ -45,7 +47,7 @@ func (r *Runner) snapshotEtcd(ctx context.Context, next Task) error {
 	if r.o.Snapshots == nil || next.Record.Role != ControlPlane || run.Snapshot != "" {
 		return nil
 	}
-	event := store.Event{Run: run.ID, Cluster: run.Cluster, State: string(Pending), Message: "taking an etcd snapshot"}
+	event := store.Event{Run: run.ID, Cluster: run.Cluster, State: string(lifecycle.Pending), Message: "taking an etcd snapshot"}
 	if r.skipsSnapshot(run) {
 		r.skips.LoadOrStore("skipping the etcd snapshot, as --no-snapshot allows", false)
 		return r.tellSkips(ctx)
@@ -61,7 +63,7 @@ func (r *Runner) snapshotEtcd(ctx context.Context, next Task) error {
 		event.Message, event.Error = "continuing without an etcd snapshot", err.Error()
 		return r.publish(ctx, event)
 	case err != nil:
-		return Parked(r.o.Cluster, []Finding{Find(CodeSnapshot, "", "the etcd snapshot failed: %v", err).in(r.o.Cluster)})
+		return Parked(r.o.Cluster, []finding.Finding{finding.Find(finding.CodeSnapshot, "", "the etcd snapshot failed: %v", err).About(r.o.Cluster, "")})
 	}
 	if err := r.saveRun(ctx, func(run *Run) { run.Snapshot = file }); err != nil {
 		return err

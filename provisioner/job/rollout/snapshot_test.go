@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 )
 
@@ -41,7 +42,7 @@ func TestThePlanShowsAWaivedSnapshotAsAnAcceptedRisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		plan, err := r.Plan(t.Context())
-		if err != nil || plan.Snapshot != "" || !slices.ContainsFunc(plan.Findings, func(f rollout.Finding) bool { return f.Code == rollout.CodeNoSnapshot }) {
+		if err != nil || plan.Snapshot != "" || !slices.ContainsFunc(plan.Findings, func(f finding.Finding) bool { return f.Code == finding.CodeNoSnapshot }) {
 			t.Errorf("%v, with the snapshot %q and %+v", err, plan.Snapshot, plan.Findings)
 		}
 		if _, err := r.Run(t.Context()); err != nil || taken != 0 || !slices.Contains(w.run.Approved.Accepted, approval.NoSnapshot) {

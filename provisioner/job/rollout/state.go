@@ -6,30 +6,12 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/release"
-	"github.com/talos-provision/provision/provisioner/job/rollout/schedule"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/talos"
-)
-
-// State is how far a node has come on the way to the next stop.
-type State = lifecycle.State
-
-// The states of an upgrade.
-const (
-	Pending    = lifecycle.Pending
-	Gated      = lifecycle.Gated
-	Cordoned   = lifecycle.Cordoned
-	Drained    = lifecycle.Drained
-	Upgrading  = lifecycle.Upgrading
-	Rebooting  = lifecycle.Rebooting
-	Verifying  = lifecycle.Verifying
-	Uncordoned = lifecycle.Uncordoned
-	Upgraded   = lifecycle.Upgraded
-	Failed     = lifecycle.Failed
-	Held       = lifecycle.Held
 )
 
 // step is how far a node has come inside a state. A step is stored before its effect, so that a process that
@@ -104,16 +86,16 @@ type Record struct {
 	Component string `json:"component,omitempty"`
 	More      bool   `json:"more,omitempty"`
 
-	State   State     `json:"state"`
-	Step    string    `json:"step,omitempty"`
-	Since   time.Time `json:"since"`
-	Message string    `json:"message,omitempty"`
-	Error   string    `json:"error,omitempty"`
-	Hint    string    `json:"hint,omitempty"`
+	State   lifecycle.State `json:"state"`
+	Step    string          `json:"step,omitempty"`
+	Since   time.Time       `json:"since"`
+	Message string          `json:"message,omitempty"`
+	Error   string          `json:"error,omitempty"`
+	Hint    string          `json:"hint,omitempty"`
 	// Verdict is how the upgrade of the node ended. FailedIn and FailedStep are where it failed.
-	Verdict    Verdict `json:"verdict,omitempty"`
-	FailedIn   State   `json:"failedIn,omitempty"`
-	FailedStep string  `json:"failedStep,omitempty"`
+	Verdict    Verdict         `json:"verdict,omitempty"`
+	FailedIn   lifecycle.State `json:"failedIn,omitempty"`
+	FailedStep string          `json:"failedStep,omitempty"`
 	// Reverted means that Error only says that the inventory has taken the change back.
 	Reverted bool `json:"reverted,omitempty"`
 	// Failure is the error of an earlier attempt in this turn. It stays until the node is upgraded, or fails again.
@@ -183,12 +165,12 @@ type Record struct {
 // touched says whether a run has changed the node, or may have done so, and has not finished it.
 func (r Record) touched() bool {
 	switch r.State {
-	case Pending, Upgraded, Held:
+	case lifecycle.Pending, lifecycle.Upgraded, lifecycle.Held:
 		return false
-	case Gated:
+	case lifecycle.Gated:
 		return r.Step != string(stepNone)
-	case Failed:
-		return !r.released() && r.FailedIn != Pending && (r.FailedIn != Gated || r.FailedStep != string(stepNone))
+	case lifecycle.Failed:
+		return !r.released() && r.FailedIn != lifecycle.Pending && (r.FailedIn != lifecycle.Gated || r.FailedStep != string(stepNone))
 	default:
 		return true
 	}
@@ -199,7 +181,7 @@ func (r Record) applied() bool {
 	if r.Disruption == DisruptionTrial { // it undoes itself
 		return false
 	}
-	early := r.State == Gated || r.State == Cordoned || r.State == Drained && !r.NetBooted
+	early := r.State == lifecycle.Gated || r.State == lifecycle.Cordoned || r.State == lifecycle.Drained && !r.NetBooted
 	return !early || !slices.Contains([]step{stepNone, stepCordoning, stepDraining}, step(r.Step))
 }
 
@@ -212,7 +194,9 @@ func (r Record) part() string {
 }
 
 // ended says whether the run has nothing more to do for the node.
-func (r Record) ended() bool { return r.State == Upgraded || r.State == Failed || r.State == Held }
+func (r Record) ended() bool {
+	return r.State == lifecycle.Upgraded || r.State == lifecycle.Failed || r.State == lifecycle.Held
+}
 
 // Run is one upgrade of a cluster. If a process is killed, another one may continue the run.
 type Run struct {
@@ -237,7 +221,7 @@ type Run struct {
 	// Approved is what the run may do (I18). The runs of released versions have none.
 	Approved *approval.Plan `json:"approved,omitempty"`
 	// Remaining is what was left of the approved plan when the latest nodes began.
-	Remaining *schedule.Remaining `json:"remaining,omitempty"`
+	Remaining *api.Remaining `json:"remaining,omitempty"`
 	// Other is the stopped run that this config change has preempted. In that run, it is then the config change that has ended.
 	Other *OtherRun `json:"other,omitempty"`
 }

@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -34,14 +35,14 @@ func TestOneRunAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3, 2, "v1.13.4")
 		w.locked = "laptop-of-eve"
-		if _, err := w.upgrade(w.options("v1.13.9")); !errors.Is(err, guard.ErrLocked) || !strings.Contains(err.Error(), "laptop-of-eve") {
+		if _, err := w.upgrade(w.options("v1.13.9")); !errors.Is(err, workloads.ErrLocked) || !strings.Contains(err.Error(), "laptop-of-eve") {
 			t.Fatal(err)
 		}
 		w.locked = ""
 		o, other := w.options("v1.13.9"), newWorld(t, 0, 0, "")
 		other.locked = "another store"
 		o.Locks = []rollout.Locker{other}
-		if _, err := w.upgrade(o); !errors.Is(err, guard.ErrLocked) {
+		if _, err := w.upgrade(o); !errors.Is(err, workloads.ErrLocked) {
 			t.Fatal(err)
 		}
 		if w.locked != "" || len(w.events) > 0 {
@@ -93,7 +94,7 @@ func TestAnUnhealthyClusterIsWaitedFor(t *testing.T) {
 		w.broken["Health"] = talos.ErrUnhealthy
 		start := time.Now()
 		result, err := w.upgrade(w.options("v1.13.9"))
-		if !errors.Is(err, rollout.ErrParked) || len(result.Findings) != 1 || result.Findings[0].Code != rollout.CodeHealth {
+		if !errors.Is(err, rollout.ErrParked) || len(result.Findings) != 1 || result.Findings[0].Code != finding.CodeHealth {
 			t.Fatal(result, err)
 		}
 		if waited := time.Since(start); waited < 10*time.Minute || len(w.events) != 1 || w.events[0].Hint != result.Findings[0].Hint {

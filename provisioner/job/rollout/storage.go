@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 )
@@ -46,14 +47,14 @@ func (r *Runner) findStorageObstacle(ctx context.Context) *obstacle {
 		return nil
 	}
 
-	f := Find(CodeStorageDegraded, "", "%s", now.DescribeFaults()).in(r.o.Cluster)
+	f := finding.Find(finding.CodeStorageDegraded, "", "%s", now.DescribeFaults()).About(r.o.Cluster, "")
 
 	return &obstacle{finding: f, patience: guard.RecoveryPatience(r.o.Timeouts.Gate), left: now.CountMissing()}
 }
 
 // planStorage says what a rollout will wait for, and stores in the approval what a person accepts. before is the run that it
 // continues, or zero.
-func (r *Runner) planStorage(ctx context.Context, plan Plan, before Run) []Finding {
+func (r *Runner) planStorage(ctx context.Context, plan Plan, before Run) []finding.Finding {
 	if before.Approved != nil {
 		r.shown.Degraded = before.Approved.Degraded
 	}
@@ -70,38 +71,10 @@ func (r *Runner) planStorage(ctx context.Context, plan Plan, before Run) []Findi
 		r.shown.Degraded = now.Extents()
 	}
 
-	found := StorageFindings(r.storage().Judge(ctx, now, r.shown.Degraded, down), before.ID != "")
+	found := guard.StorageFindings(r.storage().Judge(ctx, now, r.shown.Degraded, down), before.ID != "")
 	if together := r.o.MaxUnavailable.Of(plan.Workers()); together > 1 && len(now.Awaited) > 0 {
-		f := Find(CodeDowntime, "", "up to %d workers go down together, and a volume with all its copies on them is down too", together)
+		f := finding.Find(finding.CodeDowntime, "", "up to %d workers go down together, and a volume with all its copies on them is down too", together)
 		f.Hint = "nothing, if no storage nodes go down together; otherwise use --max-unavailable 1"
-		found = append(found, f)
-	}
-
-	return found
-}
-
-// StorageFindings reports the storage in a plan. A job that has begun waits for degraded data, because it may be the cause.
-func StorageFindings(v guard.StorageVerdict, hasBegun bool) (found []Finding) {
-	if v.Degraded != "" {
-		f := Find(CodeStorageDegraded, "", "%s", v.Degraded)
-		if hasBegun {
-			f.Blocks = ScopeNote
-			f.Hint = "nothing, if it is recovering, because the job waits for that; otherwise repair it, or accept it with --accept-degraded-storage"
-		}
-		found = append(found, f)
-	}
-	if v.Accepted != "" {
-		f := Find(CodeStorageDegraded, "", "this is accepted, although a further node may take the last copy down: %s", v.Accepted)
-		f.Blocks = ScopeNote
-		f.Hint = "nothing; the job still waits for whatever else is missing"
-		found = append(found, f)
-	}
-	if v.Awaited != "" {
-		found = append(found, Find(CodeCheckPassed, "", "each node waits until the data of %s has recovered", v.Awaited))
-	}
-	if v.Unchecked != "" {
-		f := Find(CodeNotVerified, "", "nothing checks that this storage has recovered before the next node goes down: %s", v.Unchecked)
-		f.Hint = "nothing, if it keeps no replicas on the nodes; otherwise add a check to upgrade.checks that is named after it"
 		found = append(found, f)
 	}
 

@@ -9,7 +9,9 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/approval"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // volume has a replica on each worker of a database. After the start of a node's pod, its replica needs some time to catch up.
@@ -78,7 +80,7 @@ func TestI27TheNextNodeWaitsUntilTheDataHasRecovered(t *testing.T) {
 		if err != nil || v.mostStale > 0 || v.countStale() > 0 {
 			t.Errorf("%d replicas were behind at a cordon, and %d at the end: %v", v.mostStale, v.countStale(), err)
 		}
-		if findingOf(plan, rollout.CodeCheckPassed).Text == "" {
+		if findingOf(plan, finding.CodeCheckPassed).Text == "" {
 			t.Errorf("the plan does not name the storage: %v", plan.Findings)
 		}
 	})
@@ -120,7 +122,7 @@ func TestI27DegradedDataNeedsConsentWhichCoversNoFurtherLoss(t *testing.T) {
 		v.lost = 1
 
 		plan, _ := v.planAndRun(o)
-		if blocked := plan.Blocked(); len(blocked) != 1 || blocked[0].Code != rollout.CodeStorageDegraded {
+		if blocked := plan.Blocked(); len(blocked) != 1 || blocked[0].Code != finding.CodeStorageDegraded {
 			t.Fatalf("the plan is blocked by %v", blocked)
 		}
 
@@ -137,7 +139,7 @@ func TestI27DataThatDoesNotRecoverStopsTheRolloutUntilThatIsAccepted(t *testing.
 	synctest.Test(t, func(t *testing.T) {
 		v, o := newVolume(t, time.Minute)
 		v.onRecord = func(r rollout.Record) {
-			if r.Node == "w-1" && r.State == rollout.Rebooting {
+			if r.Node == "w-1" && r.State == lifecycle.Rebooting {
 				v.lost = 1
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -112,14 +112,14 @@ func (r *Runner) matchNodeObjects(ctx context.Context, s *Survey) {
 	defer cancel()
 	var budgets, unevictable map[string][]string
 	budgets, unevictable, s.KubernetesErr = r.drains.read(ctx, r.o.Kubernetes)
-	matches := []func(Machine, guard.KubernetesNode) bool{
-		func(m Machine, k guard.KubernetesNode) bool { return m.Running.Kubernetes.Name == k.Name },
-		func(m Machine, k guard.KubernetesNode) bool { return slices.Contains(k.Addresses, m.Host) },
+	matches := []func(Machine, workloads.KubernetesNode) bool{
+		func(m Machine, k workloads.KubernetesNode) bool { return m.Running.Kubernetes.Name == k.Name },
+		func(m Machine, k workloads.KubernetesNode) bool { return slices.Contains(k.Addresses, m.Host) },
 	}
 	for _, match := range matches {
 		for i := range s.Machines {
 			m := &s.Machines[i]
-			at := slices.IndexFunc(s.Strangers, func(k guard.KubernetesNode) bool { return m.Kubernetes == nil && match(*m, k) })
+			at := slices.IndexFunc(s.Strangers, func(k workloads.KubernetesNode) bool { return m.Kubernetes == nil && match(*m, k) })
 			if at < 0 {
 				continue
 			}

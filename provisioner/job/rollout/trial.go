@@ -31,7 +31,7 @@ func restarting(step handler) handler {
 			return transition{}, err
 		}
 		host, err := n.awaitUndo(ctx)
-		return transition{State: Gated, Message: "retrying the change", Change: func(r *Record) { r.Host, r.Tried, r.TryEnds = host, time.Time{}, time.Time{} }}, err
+		return transition{State: lifecycle.Gated, Message: "retrying the change", Change: func(r *Record) { r.Host, r.Tried, r.TryEnds = host, time.Time{}, time.Time{} }}, err
 	}
 }
 
@@ -49,8 +49,8 @@ func beginTrial(ctx context.Context, n *node) (transition, error) {
 	if n.awaitsDiagnostics() {
 		checking += "; that takes minutes, because its kubelet cannot be probed, and Talos has to run its diagnostics"
 	}
-	t, err := apply(Verifying, checking+until(n.record.Tried.Add(length)))(ctx, n)
-	if t.State == Verifying {
+	t, err := apply(lifecycle.Verifying, checking+until(n.record.Tried.Add(length)))(ctx, n)
+	if t.State == lifecycle.Verifying {
 		t.Change = func(r *Record) { r.TryEnds = time.Now().UTC().Add(length) }
 	}
 	return t, err
@@ -88,7 +88,7 @@ func endTrial(ctx context.Context, n *node) (transition, error) {
 		if n.trial.broken {
 			message = "it keeps the change; whether that repairs it is not verified yet"
 		}
-		return transition{State: Uncordoned, Message: message, Change: func(r *Record) { r.Host, r.Tried, r.TryEnds = host, time.Time{}, time.Time{} }}, nil
+		return transition{State: lifecycle.Uncordoned, Message: message, Change: func(r *Record) { r.Host, r.Tried, r.TryEnds = host, time.Time{}, time.Time{} }}, nil
 	}
 	n.wave.leave(n.record.Node, err != nil)
 	left := n.leftovers(ctx, host)
@@ -186,7 +186,7 @@ func (r *Runner) takeBackTrial(ctx context.Context, record Record) bool {
 
 // inheritTrial lets the first record of a turn know the timer that an interrupted turn has left running.
 func (r *Record) inheritTrial(earlier Record) {
-	if earlier.State != Failed && time.Now().Before(earlier.TryEnds) {
+	if earlier.State != lifecycle.Failed && time.Now().Before(earlier.TryEnds) {
 		r.TryEnds = earlier.TryEnds
 		r.Previous = earlier.Previous
 	}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -31,7 +31,7 @@ type startingAPI struct {
 	serves time.Time
 }
 
-func (k *startingAPI) Nodes(ctx context.Context) ([]guard.KubernetesNode, error) {
+func (k *startingAPI) Nodes(ctx context.Context) ([]workloads.KubernetesNode, error) {
 	if time.Now().Before(k.serves) {
 		return nil, errors.New("net/http: TLS handshake timeout")
 	}

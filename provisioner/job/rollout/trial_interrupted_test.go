@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -19,7 +20,7 @@ func killInTryMode(t *testing.T, x *observed, o rollout.Options) {
 
 	noteRecord := x.onRecord
 	x.onRecord = func(r rollout.Record) {
-		if r.State == rollout.Verifying {
+		if r.State == lifecycle.Verifying {
 			x.killAt = x.calls + 1
 		}
 	}
@@ -123,7 +124,7 @@ func TestI21AnInterruptedResetOfAnMTUIsRepeated(t *testing.T) {
 // withoutQuorum is a Kubernetes API that responds once a control plane has the new config.
 type withoutQuorum struct{ observedKube }
 
-func (k withoutQuorum) Nodes(ctx context.Context) ([]guard.KubernetesNode, error) {
+func (k withoutQuorum) Nodes(ctx context.Context) ([]workloads.KubernetesNode, error) {
 	isRepaired := false
 
 	k.x.with(func() {

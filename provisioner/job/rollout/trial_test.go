@@ -12,8 +12,10 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -284,7 +286,7 @@ func TestI8AContinuedTrialWaitsForTheTimerThatTheNodeHas(t *testing.T) {
 			o := w.options("v1.13.4")
 			o.Timeouts.Try, o.Timeouts.Verify = tc.first, time.Minute
 			w.onRecord = func(r rollout.Record) {
-				if r.State == rollout.Verifying {
+				if r.State == lifecycle.Verifying {
 					w.killAt = w.calls + 1
 				}
 			}
@@ -298,7 +300,7 @@ func TestI8AContinuedTrialWaitsForTheTimerThatTheNodeHas(t *testing.T) {
 			var again time.Time
 			ends, told := w.boxes["w-1"].triedUntil, len(w.events)
 			w.onRecord = func(r rollout.Record) {
-				if again.IsZero() && r.State == rollout.Gated {
+				if again.IsZero() && r.State == lifecycle.Gated {
 					again = time.Now()
 				}
 			}
@@ -317,7 +319,7 @@ func TestI8AContinuedTrialWaitsForTheTimerThatTheNodeHas(t *testing.T) {
 
 func TestTheHolderOfTheVIPGetsAConfigLast(t *testing.T) {
 	t.Parallel()
-	for controlPlanes, code := range map[int]rollout.Code{3: rollout.CodeHoldsVIP, 1: rollout.CodeAPIRestarts} {
+	for controlPlanes, code := range map[int]finding.Code{3: finding.CodeHoldsVIP, 1: finding.CodeAPIRestarts} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, controlPlanes, 1, "v1.13.4")
 			o := w.options("v1.13.4")
@@ -368,7 +370,7 @@ type lateLeases struct {
 	until *time.Time
 }
 
-func (k lateLeases) Nodes(ctx context.Context) ([]guard.KubernetesNode, error) {
+func (k lateLeases) Nodes(ctx context.Context) ([]workloads.KubernetesNode, error) {
 	nodes, err := k.Kubernetes.Nodes(ctx)
 	for i := range nodes {
 		nodes[i].Ready = nodes[i].Ready && time.Now().After(*k.until)

@@ -11,7 +11,9 @@ import (
 
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -343,14 +345,14 @@ func unapplied(what string, before, wanted, object map[string]string) (names []s
 	return names
 }
 
-func (r *Runner) nodeObject(ctx context.Context, name string) (guard.KubernetesNode, error) {
+func (r *Runner) nodeObject(ctx context.Context, name string) (workloads.KubernetesNode, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 	defer cancel()
 	objects, err := r.o.Kubernetes.Nodes(ctx)
-	if i := slices.IndexFunc(objects, func(k guard.KubernetesNode) bool { return k.Name == name }); i >= 0 {
+	if i := slices.IndexFunc(objects, func(k workloads.KubernetesNode) bool { return k.Name == name }); i >= 0 {
 		return objects[i], nil
 	}
-	return guard.KubernetesNode{}, cmp.Or(err, fmt.Errorf("there is no Node object %s", name))
+	return workloads.KubernetesNode{}, cmp.Or(err, fmt.Errorf("there is no Node object %s", name))
 }
 
 // brokenChecks runs the user's checks, and describes those that passed before the trial and fail now. final is true when
@@ -360,7 +362,7 @@ func (n *node) brokenChecks(ctx context.Context) (problem string, final bool) {
 	if len(n.trial.checks) == 0 || n.wave == nil && n.r.othersUnavailable([]string{n.record.Node}) {
 		return "", false
 	}
-	var found []Finding
+	var found []finding.Finding
 	for _, c := range n.r.o.Custom.Look(ctx, []string{n.record.Node}) {
 		switch since, passed := n.trial.checks[c.Check]; {
 		case !passed:

@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
@@ -95,31 +96,24 @@ func (b nextBoot) needsOnlyReboot(image string, target release.Version) bool {
 	return b.ordered == image && (b.unknown || b.unbooted != "" && v == target)
 }
 
-const repeatHint = "repeat the command"
-
-var (
-	discardHint = verdict.DiscardHint
-	bootHint    = advice.Format("drain it, and boot what is on its disk with %s", advice.TalosctlDirect("reboot"))
-)
-
 func adviseResume(cluster string) string { return "run " + advice.Resume.Of(cluster).Inline() }
 
 // refusal returns the reason why a node can neither install an image nor just reboot into it. then says how to go on after the remedy.
-func (b nextBoot) refusal(cluster, node, host, image string, target release.Version, then string) (f Finding, refused bool) {
+func (b nextBoot) refusal(cluster, node, host, image string, target release.Version, then string) (f finding.Finding, refused bool) {
 	const harm = "another installation would delete the version that it runs"
 	switch {
 	case b.needsOnlyReboot(image, target):
 		return f, false
 	case b.unbooted != "":
-		f = Find(CodeUnbooted, node, "it has installed %s without booting it, and that is not known to be %s; %s", b.unbooted, image, harm)
-		f.Hint = discardHint.For(advice.Subject{Host: host})
+		f = finding.Find(finding.CodeUnbooted, node, "it has installed %s without booting it, and that is not known to be %s; %s", b.unbooted, image, harm)
+		f.Hint = finding.DiscardHint.For(advice.Subject{Host: host})
 	case b.isSuspect:
-		f = Find(CodeUnbooted, node, "its default boot entry may still be %s, from which it has not come back; %s", b.ordered, harm)
+		f = finding.Find(finding.CodeUnbooted, node, "its default boot entry may still be %s, from which it has not come back; %s", b.ordered, harm)
 		f.Hint = verdict.SuspectHint.For(advice.Subject{Cluster: cluster, Node: node, Host: host})
 	case b.unknown && b.ordered != "":
-		f = Find(CodeUnbooted, node, "it may have installed %s without booting it; %s", b.ordered, harm)
+		f = finding.Find(finding.CodeUnbooted, node, "it may have installed %s without booting it; %s", b.ordered, harm)
 		// If nothing was installed, a rollback would boot an older version.
-		f.Hint = bootHint.For(advice.Subject{Host: host})
+		f.Hint = finding.BootHint.For(advice.Subject{Host: host})
 	default:
 		return f, false
 	}
@@ -132,7 +126,7 @@ func (m Machine) nextBoot() nextBoot {
 }
 
 // checkUnbooted holds a node whose running version an installer would delete.
-func checkUnbooted(p planner, m Machine, n *PlanNode) []Finding {
+func checkUnbooted(p planner, m Machine, n *PlanNode) []finding.Finding {
 	if len(n.Stops) == 0 {
 		return noteUnbooted(p, m, n)
 	}
@@ -140,58 +134,58 @@ func checkUnbooted(p planner, m Machine, n *PlanNode) []Finding {
 }
 
 // noteUnbooted says that a node on which nothing is installed will still boot another system.
-func noteUnbooted(_ planner, m Machine, _ *PlanNode) []Finding {
-	var f Finding
+func noteUnbooted(_ planner, m Machine, _ *PlanNode) []finding.Finding {
+	var f finding.Finding
 
 	switch b := m.nextBoot(); {
 	case b.unbooted != "":
-		f = Find(CodeUnbooted, m.Name, "it has installed %s, and starts that at its next reboot", b.unbooted)
-		f.Hint = discardHint.For(advice.Subject{Host: m.Host})
+		f = finding.Find(finding.CodeUnbooted, m.Name, "it has installed %s, and starts that at its next reboot", b.unbooted)
+		f.Hint = finding.DiscardHint.For(advice.Subject{Host: m.Host})
 	case b.isSuspect:
-		f = Find(CodeUnbooted, m.Name, "its next reboot may start %s, from which it has not come back before", b.ordered)
+		f = finding.Find(finding.CodeUnbooted, m.Name, "its next reboot may start %s, from which it has not come back before", b.ordered)
 		f.Hint = verdict.RollbackHint.For(advice.Subject{Host: m.Host})
 	default:
 		return nil
 	}
 
-	f.Blocks = ScopeNote
+	f.Blocks = finding.ScopeNote
 
-	return []Finding{f}
+	return []finding.Finding{f}
 }
 
 // resumeFindings are those of a task that resumes before or in its installation. It comes first, so a refusal blocks the run.
-func (p planner) resumeFindings(m Machine) []Finding {
-	early := slices.Contains([]State{Gated, Cordoned, Drained}, cmp.Or(m.Last.FailedIn, m.Last.State))
+func (p planner) resumeFindings(m Machine) []finding.Finding {
+	early := slices.Contains([]lifecycle.State{lifecycle.Gated, lifecycle.Cordoned, lifecycle.Drained}, cmp.Or(m.Last.FailedIn, m.Last.State))
 	if !early || m.Last.NetBooted || p.Software.kind().Version != kinds.TalosVersion {
 		return nil
 	}
 	found := m.installFindings(p.Cluster, m.Last.Image, m.Last.Target)
-	if len(blocking(found, ScopeNode)) > 0 {
-		found[0].Blocks = ScopeRun
+	if len(blocking(found, finding.ScopeNode)) > 0 {
+		found[0].Blocks = finding.ScopeRun
 	}
 	return found
 }
 
 // installFindings returns at most one finding.
-func (m Machine) installFindings(cluster, image string, target release.Version) []Finding {
+func (m Machine) installFindings(cluster, image string, target release.Version) []finding.Finding {
 	if !m.Running.Reached || m.DetailsErr != nil {
 		return nil
 	}
 	b := m.nextBoot()
-	f, refused := b.refusal(cluster, m.Name, m.Host, image, target, repeatHint)
+	f, refused := b.refusal(cluster, m.Name, m.Host, image, target, finding.RepeatHint)
 	switch {
 	case refused:
 	case b.needsOnlyReboot(image, target):
-		f = Finding{Code: CodeUnbooted, Blocks: ScopeNote, Node: m.Name, Text: b.describeReboot(target)}
+		f = finding.Finding{Code: finding.CodeUnbooted, Blocks: finding.ScopeNote, Node: m.Name, Text: b.describeReboot(target)}
 	case m.Details.DefaultEntryUnreadable:
-		f = Finding{
-			Code: CodeUnbooted, Blocks: ScopeNote, Node: m.Name, Hint: "if somebody has upgraded it without a reboot, reboot it first",
+		f = finding.Finding{
+			Code: finding.CodeUnbooted, Blocks: finding.ScopeNote, Node: m.Name, Hint: "if somebody has upgraded it without a reboot, reboot it first",
 			Text: "it does not report its default boot entry, so only the installations of provision are known",
 		}
 	default:
 		return nil
 	}
-	return []Finding{f}
+	return []finding.Finding{f}
 }
 
 // describeReboot says why a node gets no installer.

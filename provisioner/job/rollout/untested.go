@@ -8,6 +8,7 @@ import (
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
@@ -29,18 +30,18 @@ func (p Plan) isUntestedUpgrade() bool {
 
 // untestedFindings counts an upgrade as the first until a control plane runs its version, so that an operator who tries it
 // on some workers does not set a daemon off on all other nodes.
-func (p planner) untestedFindings(plan Plan) []Finding {
+func (p planner) untestedFindings(plan Plan) []finding.Finding {
 	if !plan.isUntestedUpgrade() {
 		return nil
 	}
 
 	name := fmt.Sprintf("Talos %d.%d", p.Target.Major, p.Target.Minor)
-	found := []Finding{Find(CodeNotChecked, "", "it is not checked whether %s accepts the machine configs, the Kubernetes version, "+
+	found := []finding.Finding{finding.Find(finding.CodeNotChecked, "", "it is not checked whether %s accepts the machine configs, the Kubernetes version, "+
 		"the flags of etcd and Kubernetes, and the version that it replaces", name)}
 
 	isProven := slices.ContainsFunc(p.Machines, func(m Machine) bool { return m.Running.Role == ControlPlane && m.runsMinorOf(p.Target) })
 	if !isProven {
-		found = slices.Insert(found, 0, Find(CodeUntested, "", "%s is untested with this version of provision, so no daemon starts the first upgrade to it", name))
+		found = slices.Insert(found, 0, finding.Find(finding.CodeUntested, "", "%s is untested with this version of provision, so no daemon starts the first upgrade to it", name))
 	}
 
 	if first := p.chooseCanaries(plan); len(p.Canary) == 0 && len(first) > 0 {
@@ -68,15 +69,15 @@ func (p planner) chooseCanaries(plan Plan) []string {
 
 // describeNewerNode advises no downgrade for a node that has got a version which this program does not know. The revert of a
 // failed upgrade is the exception (I24).
-func (p planner) describeNewerNode(m Machine, running release.Version) Finding {
+func (p planner) describeNewerNode(m Machine, running release.Version) finding.Finding {
 	const text = "it runs %s, which is newer than %s"
 
 	isReverted := slices.ContainsFunc(p.Machines, func(other Machine) bool { return other.repair })
 	if running.JudgeAsTalos() <= release.Known || isReverted && running.JudgeAsTalos() == release.Untested {
-		return Find(CodeDowngrade, m.Name, text, running, p.Target)
+		return finding.Find(finding.CodeDowngrade, m.Name, text, running, p.Target)
 	}
 
-	f := Find(CodeTalosTooNew, m.Name, text, running, p.Target)
+	f := finding.Find(finding.CodeTalosTooNew, m.Name, text, running, p.Target)
 	if running.JudgeAsTalos() == release.Untested {
 		f.Hint = "set talosVersion: " + running.String() + " in the inventory; only if you mean to go back, upgrade with --downgrade"
 	}
@@ -85,7 +86,7 @@ func (p planner) describeNewerNode(m Machine, running release.Version) Finding {
 }
 
 // checkDowngradedConfig finds what only the newer Talos of a node can read. No config change removes that.
-func checkDowngradedConfig(stored machineconfig.Config, n PlanNode) []Finding {
+func checkDowngradedConfig(stored machineconfig.Config, n PlanNode) []finding.Finding {
 	if n.Version.JudgeAsTalos() <= release.Known || n.next().JudgeAsTalos() > release.Known {
 		return nil
 	}
@@ -97,24 +98,24 @@ func checkDowngradedConfig(stored machineconfig.Config, n PlanNode) []Finding {
 
 	const text = "its machine config has %s, which Talos %s does not support: the node would boot without a config"
 
-	f := Find(CodeConfigRefused, n.Node, text, strings.Join(unknown, ", "), n.next())
+	f := finding.Find(finding.CodeConfigRefused, n.Node, text, strings.Join(unknown, ", "), n.next())
 	f.Hint = "remove that with " + wording.InlineCommand("talosctl", "edit", "machineconfig", "--nodes", n.Host) +
 		", using the talosctl of the node's version, and from its machineConfig file if it is there"
 
-	return []Finding{f}
+	return []finding.Finding{f}
 }
 
 // checkNotCompared refuses a change of secrets, because one of them may stand in a part that is only kept.
-func checkNotCompared(_ planner, m Machine, _ *PlanNode) []Finding {
+func checkNotCompared(_ planner, m Machine, _ *PlanNode) []finding.Finding {
 	if len(m.Drift.NotCompared) == 0 {
 		return nil
 	}
 
-	f := Find(CodeNotCompared, m.Name, "its machine config has %s, which this version of provision cannot read", strings.Join(m.Drift.NotCompared, ", "))
+	f := finding.Find(finding.CodeNotCompared, m.Name, "its machine config has %s, which this version of provision cannot read", strings.Join(m.Drift.NotCompared, ", "))
 	if m.Drift.NewHoldings != nil {
-		f.Blocks = ScopeRun
+		f.Blocks = finding.ScopeRun
 		f.Hint = "that may contain a secret, so the secrets cannot be changed: remove it from the node, or update provision"
 	}
 
-	return []Finding{f}
+	return []finding.Finding{f}
 }

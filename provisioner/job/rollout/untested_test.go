@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
@@ -34,7 +35,7 @@ func TestAnUpgradeToAnUntestedTalosIsTheFirstUntilAControlPlaneRunsIt(t *testing
 			t.Errorf("%s runs it, and the findings are %v", name, plan.All())
 		}
 
-		if !slices.ContainsFunc(plan.Findings, func(f rollout.Finding) bool { return f.Code == rollout.CodeNotChecked }) {
+		if !slices.ContainsFunc(plan.Findings, func(f finding.Finding) bool { return f.Code == finding.CodeNotChecked }) {
 			t.Errorf("%s runs it, and the plan does not say what is not checked", name)
 		}
 	}

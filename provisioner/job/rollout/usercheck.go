@@ -7,50 +7,20 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/maintenance"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 )
 
-// Custom contains the checks and hooks that the user has added.
-type Custom interface {
-	// Look runs the checks for nodes that are about to be upgraded, or have just been upgraded.
-	Look(ctx context.Context, nodes []string) []Checked
-	// ListChecks returns the checks, because one may replace ours for a storage operator.
-	ListChecks() maintenance.Checks
-	// Around names the hooks around a node, in their order. With an empty name, it returns those around the
-	// upgrade.
-	Around(node string) []string
-	// Before and After run one step of a hook. A step may run more than once.
-	Before(ctx context.Context, hook, node string) error
-	After(ctx context.Context, hook, node string) error
-}
-
-// Checked is the result of a check.
-type Checked struct {
-	Check string
-	// Err says why the check fails. It is nil if the check passes.
-	Err error
-	// Patience is how long a run waits until the check passes.
-	Patience time.Duration
-}
-
-// Finding describes the result for a plan.
-func (c Checked) Finding() Finding {
-	if c.Err == nil {
-		return Find(CodeCheckPassed, "", "the check %s passes", c.Check)
-	}
-	return Find(CodeCheckFailed, "", "the check %s does not pass: %v", c.Check, c.Err)
-}
-
 // checkFindings runs the checks for a plan. A failed check is only a note there, because a run waits for it.
-func (r *Runner) checkFindings(ctx context.Context, plan Plan) []Finding {
+func (r *Runner) checkFindings(ctx context.Context, plan Plan) []finding.Finding {
 	if len(plan.tasks) == 0 || plan.Repairs() {
 		return nil
 	}
-	var found []Finding
+	var found []finding.Finding
 	for _, c := range r.o.Custom.Look(ctx, namesOf(recordsOf((&rollout{Runner: r}).choose(plan)))) {
 		f := c.Finding()
 		if c.Err != nil {
-			f.Blocks, f.Text = ScopeNote, fmt.Sprintf("%s; a run waits up to %s for it", f.Text, c.Patience)
+			f.Blocks, f.Text = finding.ScopeNote, fmt.Sprintf("%s; a run waits up to %s for it", f.Text, c.Patience)
 		}
 		found = append(found, f)
 	}
@@ -59,7 +29,7 @@ func (r *Runner) checkFindings(ctx context.Context, plan Plan) []Finding {
 
 // obstacle is a failing check, or storage that has not recovered.
 type obstacle struct {
-	finding  Finding
+	finding  finding.Finding
 	patience time.Duration
 	// left is as in guard.Obstacle.
 	left int
@@ -84,7 +54,7 @@ func (r *Runner) findObstacles(ctx context.Context, nodes []Record, withStorage 
 }
 
 // awaitChecks waits until some nodes may begin their turns. It returns the obstacles when the patience of one is over.
-func (r *Runner) awaitChecks(ctx context.Context, since time.Time, nodes []Record) (found []Finding, waited bool, err error) {
+func (r *Runner) awaitChecks(ctx context.Context, since time.Time, nodes []Record) (found []finding.Finding, waited bool, err error) {
 	tell := func(message string) error { return r.announce(ctx, nodes, message) }
 	found, waited, err = r.awaitObstacles(ctx, guard.Wait{Since: since, Tell: tell}, nodes, true)
 	if err != nil || len(found) == 0 {
@@ -95,7 +65,7 @@ func (r *Runner) awaitChecks(ctx context.Context, since time.Time, nodes []Recor
 }
 
 // awaitObstacles only counts the patience while no other node is unavailable.
-func (r *Runner) awaitObstacles(ctx context.Context, w guard.Wait, nodes []Record, withStorage bool) (found []Finding, waited bool, err error) {
+func (r *Runner) awaitObstacles(ctx context.Context, w guard.Wait, nodes []Record, withStorage bool) (found []finding.Finding, waited bool, err error) {
 	w.Poll = r.o.Timeouts.Poll
 	w.OthersAway = func() bool { return r.othersUnavailable(namesOf(nodes)) }
 	w.Look = func(ctx context.Context) (obstacles []guard.Obstacle, _ error) {
@@ -134,7 +104,7 @@ func (n *node) checkAfter(ctx context.Context) error {
 	switch {
 	case err != nil || len(found) == 0:
 		return err
-	case found[0].Code == CodeStorageDegraded:
+	case found[0].Code == finding.CodeStorageDegraded:
 		return Failure(VerdictStorage, "%s", textOf(found))
 	}
 
@@ -144,8 +114,8 @@ func (n *node) checkAfter(ctx context.Context) error {
 // noCustom is for clusters without checks and hooks of the user.
 type noCustom struct{}
 
-func (noCustom) Look(context.Context, []string) []Checked     { return nil }
-func (noCustom) ListChecks() maintenance.Checks               { return nil }
-func (noCustom) Around(string) []string                       { return nil }
-func (noCustom) Before(context.Context, string, string) error { return nil }
-func (noCustom) After(context.Context, string, string) error  { return nil }
+func (noCustom) Look(context.Context, []string) []guard.Checked { return nil }
+func (noCustom) ListChecks() maintenance.Checks                 { return nil }
+func (noCustom) Around(string) []string                         { return nil }
+func (noCustom) Before(context.Context, string, string) error   { return nil }
+func (noCustom) After(context.Context, string, string) error    { return nil }

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -67,7 +68,7 @@ func TestACheckThatGoesOnFailingParksTheUpgrade(t *testing.T) {
 		if !errors.Is(err, rollout.ErrParked) || !strings.Contains(err.Error(), "the check ceph does not pass: HEALTH_ERR") {
 			t.Fatal(err)
 		}
-		if len(result.Findings) != 1 || result.Findings[0].Code != rollout.CodeCheckFailed {
+		if len(result.Findings) != 1 || result.Findings[0].Code != finding.CodeCheckFailed {
 			t.Errorf("%+v", result.Findings)
 		}
 		if diff := cmp.Diff([]string{"w-1"}, w.touchedNodes()); diff != "" {

@@ -9,6 +9,8 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -53,43 +55,40 @@ const (
 type remedy struct {
 	hint advice.Hint
 	// resume is the state in which the turn resumes. Empty means the state that failed.
-	resume State
+	resume lifecycle.State
 }
-
-// resumeHint is the one command that continues every kind of rollout.
-var resumeHint = advice.Resume.OnCluster()
 
 // remedies are for every verdict that is a failure.
 var remedies = map[Verdict]remedy{
-	VerdictRolledBack:     {advice.Format("the new version failed to boot, and Talos rolled back to the old one: check the machine's console while it boots the new version; %s installs it again", resumeHint), Drained},
-	VerdictNeverRebooted:  {advice.Format("something prevents the shutdown: check the machine's console; %s only reboots, and does not install again; if the shutdown hangs again, %s power cycles it", resumeHint, advice.Resume.OnCluster("--bmc-rescue")), Upgrading},
-	VerdictInstaller:      {advice.Format("the last lines of the installer say why; %s installs again", resumeHint), Drained},
-	VerdictUnanswered:     {advice.Format("check %s; %s only installs again if the node has not installed the target", advice.Talosctl("logs", "machined"), resumeHint), Drained},
-	VerdictUnbooted:       {advice.Format("run the `talosctl` command that the failure names; %s then installs the target", resumeHint), Drained},
-	VerdictMaintenance:    {advice.Format("its config or its disk is lost: check the machine's console, install it with %s, then run %s", advice.Install.OnCluster(), resumeHint), Verifying},
-	VerdictGone:           {advice.Format("check the machine's console; if its firmware hangs, a power cycle helps, also with --bmc-rescue; %s waits for it again", resumeHint), Rebooting},
-	VerdictNotReady:       {advice.Format("check %s and %s; %s waits for it again", advice.Talosctl("get", "machinestatus"), advice.Talosctl("services"), resumeHint), Verifying},
-	VerdictWrongVersion:   {advice.Format("someone else or an abandoned upgrade installed this version, or the node booted it from the network: check its boot order; %s installs again in an upgrade, and otherwise accepts it", resumeHint), Drained},
-	VerdictWrongSchematic: {advice.Format("the node got a different image from the one requested: check the registry or its mirror; %s installs again", resumeHint), Drained},
-	VerdictIncomplete:     {advice.Format("check %s and %s, and correct the schematic; %s accepts it, also for the other nodes", advice.Talosctl("get", "extensions"), advice.Talosctl("get", "cmdline"), resumeHint), Verifying},
-	VerdictWrongCluster:   {advice.Format("another machine has taken its address, or someone reinstalled it with other secrets; %s checks again", resumeHint), Verifying},
-	VerdictOtherMachine:   {advice.Format("another machine has taken its address: check DHCP and the inventory; %s checks again", resumeHint), Verifying},
-	VerdictCordon:         {advice.Format("check the Kubernetes API; %s retries", resumeHint), ""},
-	VerdictDrain:          {advice.Format("the error says what keeps each pod or volume on the node; when that has changed, %s drains again", resumeHint), ""},
-	VerdictUncordon:       {advice.Format("it is still cordoned; %s finishes its turn, and uncordons it", resumeHint), ""},
-	VerdictNetBoot:        {advice.Format("its disk is unchanged, so a power cycle boots the previous version: check the machine's console and the log of the boot services; %s boots it from the network again", resumeHint), Drained},
-	VerdictComponent:      {advice.Format("check %s and %s; %s retries", advice.Talosctl("containers", "--kubernetes"), advice.Talosctl("logs", "kubelet"), resumeHint), ""},
-	VerdictManifests:      {manifestsHint(resumeHint), ""},
+	VerdictRolledBack:     {advice.Format("the new version failed to boot, and Talos rolled back to the old one: check the machine's console while it boots the new version; %s installs it again", finding.ResumeHint), lifecycle.Drained},
+	VerdictNeverRebooted:  {advice.Format("something prevents the shutdown: check the machine's console; %s only reboots, and does not install again; if the shutdown hangs again, %s power cycles it", finding.ResumeHint, advice.Resume.OnCluster("--bmc-rescue")), lifecycle.Upgrading},
+	VerdictInstaller:      {advice.Format("the last lines of the installer say why; %s installs again", finding.ResumeHint), lifecycle.Drained},
+	VerdictUnanswered:     {advice.Format("check %s; %s only installs again if the node has not installed the target", advice.Talosctl("logs", "machined"), finding.ResumeHint), lifecycle.Drained},
+	VerdictUnbooted:       {advice.Format("run the `talosctl` command that the failure names; %s then installs the target", finding.ResumeHint), lifecycle.Drained},
+	VerdictMaintenance:    {advice.Format("its config or its disk is lost: check the machine's console, install it with %s, then run %s", advice.Install.OnCluster(), finding.ResumeHint), lifecycle.Verifying},
+	VerdictGone:           {advice.Format("check the machine's console; if its firmware hangs, a power cycle helps, also with --bmc-rescue; %s waits for it again", finding.ResumeHint), lifecycle.Rebooting},
+	VerdictNotReady:       {advice.Format("check %s and %s; %s waits for it again", advice.Talosctl("get", "machinestatus"), advice.Talosctl("services"), finding.ResumeHint), lifecycle.Verifying},
+	VerdictWrongVersion:   {advice.Format("someone else or an abandoned upgrade installed this version, or the node booted it from the network: check its boot order; %s installs again in an upgrade, and otherwise accepts it", finding.ResumeHint), lifecycle.Drained},
+	VerdictWrongSchematic: {advice.Format("the node got a different image from the one requested: check the registry or its mirror; %s installs again", finding.ResumeHint), lifecycle.Drained},
+	VerdictIncomplete:     {advice.Format("check %s and %s, and correct the schematic; %s accepts it, also for the other nodes", advice.Talosctl("get", "extensions"), advice.Talosctl("get", "cmdline"), finding.ResumeHint), lifecycle.Verifying},
+	VerdictWrongCluster:   {advice.Format("another machine has taken its address, or someone reinstalled it with other secrets; %s checks again", finding.ResumeHint), lifecycle.Verifying},
+	VerdictOtherMachine:   {advice.Format("another machine has taken its address: check DHCP and the inventory; %s checks again", finding.ResumeHint), lifecycle.Verifying},
+	VerdictCordon:         {advice.Format("check the Kubernetes API; %s retries", finding.ResumeHint), ""},
+	VerdictDrain:          {advice.Format("the error says what keeps each pod or volume on the node; when that has changed, %s drains again", finding.ResumeHint), ""},
+	VerdictUncordon:       {advice.Format("it is still cordoned; %s finishes its turn, and uncordons it", finding.ResumeHint), ""},
+	VerdictNetBoot:        {advice.Format("its disk is unchanged, so a power cycle boots the previous version: check the machine's console and the log of the boot services; %s boots it from the network again", finding.ResumeHint), lifecycle.Drained},
+	VerdictComponent:      {advice.Format("check %s and %s; %s retries", advice.Talosctl("containers", "--kubernetes"), advice.Talosctl("logs", "kubelet"), finding.ResumeHint), ""},
+	VerdictManifests:      {manifestsHint(finding.ResumeHint), ""},
 	VerdictRotation:       {advice.Format("fix the reported error; %s continues the rotation, and its --keep-pods leaves the restart of pods to you", advice.Rotate.OnCluster()), ""},
-	VerdictRemoval:        {advice.Format("when that is fixed, %s continues the removal", resumeHint), ""},
-	VerdictUndone:         {advice.Format("the node runs its previous config, and no further node gets the config: fix the patch; %s tries the same config again", resumeHint), ""},
-	VerdictStranded:       {advice.Format("check the machine's console; a power cycle boots the config that it has stored; %s checks again", resumeHint), ""},
-	VerdictConfig:         {advice.Format("check %s and %s; %s retries", advice.ConfigDiff.OnNode(), advice.Talosctl("logs", "machined"), resumeHint), ""},
-	VerdictWipe:           {advice.Format("when that is fixed, %s continues the wipe", resumeHint), ""},
+	VerdictRemoval:        {advice.Format("when that is fixed, %s continues the removal", finding.ResumeHint), ""},
+	VerdictUndone:         {advice.Format("the node runs its previous config, and no further node gets the config: fix the patch; %s tries the same config again", finding.ResumeHint), ""},
+	VerdictStranded:       {advice.Format("check the machine's console; a power cycle boots the config that it has stored; %s checks again", finding.ResumeHint), ""},
+	VerdictConfig:         {advice.Format("check %s and %s; %s retries", advice.ConfigDiff.OnNode(), advice.Talosctl("logs", "machined"), finding.ResumeHint), ""},
+	VerdictWipe:           {advice.Format("when that is fixed, %s continues the wipe", finding.ResumeHint), ""},
 	VerdictDefrag:         {advice.Format("check %s and %s, and run %s again", advice.Talosctl("etcd", "status"), advice.Talosctl("logs", "etcd"), advice.Defrag.OnCluster()), ""},
-	VerdictWorkloads:      {advice.Format("once the workload is fixed or accepted, %s continues without rebooting this node again", resumeHint), ""},
-	VerdictStorage:        {advice.Format("repair the storage; %s waits for it again, and does not reboot this node again; to go on with fewer copies, run %s", resumeHint, advice.Resume.OnCluster("--accept-degraded-storage")), ""},
-	VerdictUnfit:          {advice.Format("make the cluster healthy first; %s checks again", resumeHint), ""},
+	VerdictWorkloads:      {advice.Format("once the workload is fixed or accepted, %s continues without rebooting this node again", finding.ResumeHint), ""},
+	VerdictStorage:        {advice.Format("repair the storage; %s waits for it again, and does not reboot this node again; to go on with fewer copies, run %s", finding.ResumeHint, advice.Resume.OnCluster("--accept-degraded-storage")), ""},
+	VerdictUnfit:          {advice.Format("make the cluster healthy first; %s checks again", finding.ResumeHint), ""},
 }
 
 func manifestsHint(retry advice.Hint) advice.Hint {
@@ -115,9 +114,9 @@ func (f *failure) chooseHint(r Record) advice.Hint {
 	case f.hint != nil:
 		return f.hint
 	case f.verdict == VerdictMaintenance && r.Fallback != "":
-		return advice.Format("%s; if its disk is there and only its config is lost, install it with %s, then run %s", advice.Text(r.fallback().Remedy(true)), advice.Install.OnCluster(), resumeHint)
+		return advice.Format("%s; if its disk is there and only its config is lost, install it with %s, then run %s", advice.Text(r.fallback().Remedy(true)), advice.Install.OnCluster(), finding.ResumeHint)
 	case f.verdict == VerdictNetBoot && r.Recovers:
-		return advice.Format("its disk is unchanged: check the machine's console and the log of the boot services; %s boots it from the network again; or, %s", resumeHint, advice.Text(r.fallback().Remedy(false)))
+		return advice.Format("its disk is unchanged: check the machine's console and the log of the boot services; %s boots it from the network again; or, %s", finding.ResumeHint, advice.Text(r.fallback().Remedy(false)))
 	case f.verdict == VerdictManifests && r.Config != "": // that job has ended
 		return manifestsHint(advice.ConfigApply.OnCluster())
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -60,7 +61,7 @@ func TestVerdicts(t *testing.T) {
 					t.Fatal(err)
 				}
 				record := w.records["w-1"]
-				if record.Verdict != c.verdict || !strings.Contains(record.Error, c.says) || record.Hint == "" || record.State != rollout.Failed {
+				if record.Verdict != c.verdict || !strings.Contains(record.Error, c.says) || record.Hint == "" || record.State != lifecycle.Failed {
 					t.Errorf("%+v", record)
 				}
 				if quoted := strings.Contains(record.Error, "installing factory."); quoted != (c.verdict == rollout.VerdictInstaller) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -30,7 +31,7 @@ func verifyReboot(ctx context.Context, n *node) (transition, error) {
 		return transition{}, err
 	case n.blindReboots == 1 && (verdict == VerdictRolledBack || verdict == VerdictWrongSchematic):
 		n.blindReboots++ // only once, or a node that loses every order would reboot for ever (I7)
-		return transition{State: Drained, Message: "it has booted its old version, and can now install safely", Change: func(r *Record) { r.NetBooted = false }}, nil
+		return transition{State: lifecycle.Drained, Message: "it has booted its old version, and can now install safely", Change: func(r *Record) { r.NetBooted = false }}, nil
 	case verdict != VerdictUpgraded:
 		return n.rescueOrFail(ctx, verdict, seen)
 	}
@@ -38,13 +39,13 @@ func verifyReboot(ctx context.Context, n *node) (transition, error) {
 		return transition{}, err
 	}
 	if !n.record.Cordoned {
-		return transition{State: Uncordoned, Message: "it runs " + n.record.Target.String()}, nil
+		return transition{State: lifecycle.Uncordoned, Message: "it runs " + n.record.Target.String()}, nil
 	}
 	if err := n.enterStep(ctx, stepUncordoning, "uncordoning "+n.record.KubernetesName, nil); err != nil {
 		return transition{}, err
 	}
 	return transition{
-		State: Uncordoned, Message: "it runs " + n.record.Target.String() + " and is schedulable again",
+		State: lifecycle.Uncordoned, Message: "it runs " + n.record.Target.String() + " and is schedulable again",
 		Change: func(r *Record) { r.Cordoned = false },
 	}, n.uncordon(ctx)
 }
@@ -84,7 +85,7 @@ func (n *node) uncordon(ctx context.Context) error {
 	switch err := n.object().Uncordon(ctx); {
 	case err == nil:
 		return nil
-	case n.record.Repair && (n.record.State == Verifying || n.record.State == Uncordoned) && n.record.Tried.IsZero():
+	case n.record.Repair && (n.record.State == lifecycle.Verifying || n.record.State == lifecycle.Uncordoned) && n.record.Tried.IsZero():
 		return Failure(VerdictUnfit, "the repair was applied, but has not helped: the Kubernetes API is not back, so the node is still cordoned: %w", err)
 	default:
 		return Failure(VerdictUncordon, "%w", err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/talos/versions"
 )
@@ -54,7 +55,7 @@ func (s Survey) etcdStorage() (minor int) {
 }
 
 // checkStops checks that each stop of an upgrade of Talos can run the node's Kubernetes and etcd.
-func checkStops(p planner, m Machine, n *PlanNode) (found []Finding) {
+func checkStops(p planner, m Machine, n *PlanNode) (found []finding.Finding) {
 	server := cmp.Or(p.Survey.Kubernetes, p.KubernetesVersion)
 	images, cluster := versions.Images{}, versions.Cluster{}
 	if server != "" {
@@ -64,7 +65,7 @@ func checkStops(p planner, m Machine, n *PlanNode) (found []Finding) {
 		images[talos.Kubelet] = m.Kubernetes.Kubelet
 	}
 	if len(n.Stops) > 0 && server == "" && images[talos.Kubelet] == "" && !m.recovers {
-		found = append(found, Find(CodeKubernetesUnsure, m.Name, "its Kubernetes version is unknown"))
+		found = append(found, finding.Find(finding.CodeKubernetesUnsure, m.Name, "its Kubernetes version is unknown"))
 	}
 	if m.Running.Role == ControlPlane {
 		images[versions.Etcd], cluster.EtcdStorage = m.Details.EtcdImage, p.etcdStorage()
@@ -91,13 +92,13 @@ func checkStops(p planner, m Machine, n *PlanNode) (found []Finding) {
 var firstToReadTags = release.Version{Major: 1, Minor: versions.TalosChecksSince}
 
 // refusalsOfStops leaves out the skew between components, which an upgrade of Talos does not change.
-var refusalsOfStops = map[versions.Rule]Code{
-	versions.Untagged: CodeKubernetes, versions.UnknownTalos: CodeKubernetes, versions.Unsupported: CodeKubernetes,
-	versions.EtcdFlags: CodeEtcdImage, versions.EtcdDowngrade: CodeEtcdDowngrade,
+var refusalsOfStops = map[versions.Rule]finding.Code{
+	versions.Untagged: finding.CodeKubernetes, versions.UnknownTalos: finding.CodeKubernetes, versions.Unsupported: finding.CodeKubernetes,
+	versions.EtcdFlags: finding.CodeEtcdImage, versions.EtcdDowngrade: finding.CodeEtcdDowngrade,
 }
 
 // checkNewImages checks the versions that a change of the config would start. The node lives with the faults that it has.
-func checkNewImages(p planner, m Machine, n *PlanNode) (found []Finding) {
+func checkNewImages(p planner, m Machine, n *PlanNode) (found []finding.Finding) {
 	if maps.Equal(m.Drift.Versions, m.Drift.RunningVersions) {
 		return nil
 	}
@@ -118,19 +119,19 @@ func checkNewImages(p planner, m Machine, n *PlanNode) (found []Finding) {
 	return found
 }
 
-var refusalsOfConfigs = map[versions.Rule]Code{
-	versions.Untagged: CodeConfigInvalid, versions.Unsupported: CodeConfigInvalid,
-	versions.Behind: CodeConfigInvalid, versions.Ahead: CodeConfigInvalid, versions.FarAhead: CodeConfigInvalid,
-	versions.EtcdFlags: CodeEtcdImage, versions.EtcdDowngrade: CodeEtcdDowngrade,
+var refusalsOfConfigs = map[versions.Rule]finding.Code{
+	versions.Untagged: finding.CodeConfigInvalid, versions.Unsupported: finding.CodeConfigInvalid,
+	versions.Behind: finding.CodeConfigInvalid, versions.Ahead: finding.CodeConfigInvalid, versions.FarAhead: finding.CodeConfigInvalid,
+	versions.EtcdFlags: finding.CodeEtcdImage, versions.EtcdDowngrade: finding.CodeEtcdDowngrade,
 }
 
 // versionFinding words a fault that the node would have with a version of Talos.
-func (m Machine) versionFinding(code Code, fault versions.Fault, stop release.Version, cluster versions.Cluster) Finding {
+func (m Machine) versionFinding(code finding.Code, fault versions.Fault, stop release.Version, cluster versions.Cluster) finding.Finding {
 	if fault.Rule != versions.EtcdDowngrade {
-		return Find(code, m.Name, "it runs %s", fault)
+		return finding.Find(code, m.Name, "it runs %s", fault)
 	}
 	storage := cluster.EtcdStorage
-	f := Find(code, m.Name, "with Talos %s it would start %s", stop, fault)
+	f := finding.Find(code, m.Name, "with Talos %s it would start %s", stop, fault)
 	downgrade := wording.InlineCommand("talosctl", "-n", m.Host, "etcd", "downgrade", "enable", fmt.Sprintf("3.%d", storage-1))
 	f.Hint = "take an etcd snapshot, run " + downgrade +
 		" once, and wait until `talosctl etcd status` shows that storage version on all control planes"
@@ -141,8 +142,8 @@ func (m Machine) versionFinding(code Code, fault versions.Fault, stop release.Ve
 }
 
 // appendOnce keeps only the first finding of each code, because the others have the same remedy.
-func appendOnce(found []Finding, f Finding) []Finding {
-	if slices.ContainsFunc(found, func(other Finding) bool { return other.Code == f.Code }) {
+func appendOnce(found []finding.Finding, f finding.Finding) []finding.Finding {
+	if slices.ContainsFunc(found, func(other finding.Finding) bool { return other.Code == f.Code }) {
 		return found
 	}
 	return append(found, f)

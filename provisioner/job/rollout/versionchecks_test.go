@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -13,18 +14,18 @@ func TestI17AConfigChangePassesTheVersionChecksOfAnUpgrade(t *testing.T) {
 	type tags = map[talos.Component]string
 	for name, tt := range map[string]struct {
 		running, wanted tags
-		want            []rollout.Code
+		want            []finding.Code
 	}{
-		"an etcd that Talos cannot start": {tags{"etcd": ""}, tags{"etcd": ":v3.7.1"}, []rollout.Code{rollout.CodeEtcdImage}},
-		"an etcd older than its data":     {tags{"etcd": ""}, tags{"etcd": ":v3.5.21"}, []rollout.Code{rollout.CodeEtcdDowngrade}},
+		"an etcd that Talos cannot start": {tags{"etcd": ""}, tags{"etcd": ":v3.7.1"}, []finding.Code{finding.CodeEtcdImage}},
+		"an etcd older than its data":     {tags{"etcd": ""}, tags{"etcd": ":v3.5.21"}, []finding.Code{finding.CodeEtcdDowngrade}},
 		"the etcd that the hint names":    {tags{"etcd": ""}, tags{"etcd": ":v3.6.5"}, nil},
-		"a new component that is too new": {tags{}, tags{talos.Proxy: ":v1.37.0"}, []rollout.Code{rollout.CodeConfigInvalid}},
+		"a new component that is too new": {tags{}, tags{talos.Proxy: ":v1.37.0"}, []finding.Code{finding.CodeConfigInvalid}},
 		"a fault that the node has":       {tags{talos.Proxy: ":v1.20.0", "etcd": ""}, tags{talos.Proxy: ":v1.20.0", "etcd": ":v3.6.5"}, nil},
 	} {
 		s := goodSurvey(3, 1, "v1.13.9")
 		s.Machines[0].Drift = rollout.Drift{Keys: []string{"a key"}, Live: true, Versions: tt.wanted, RunningVersions: tt.running}
 		blocked := rollout.MakePlan(rollout.Options{Software: rollout.SoftwareConfig}, s).Blocked()
-		got := make([]rollout.Code, 0, len(blocked))
+		got := make([]finding.Code, 0, len(blocked))
 		for _, f := range blocked {
 			got = append(got, f.Code)
 		}

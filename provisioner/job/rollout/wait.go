@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle/await"
 )
 
@@ -59,5 +60,5 @@ func (n *node) awaitUnlessReverted(ctx context.Context, wait func(context.Contex
 	if n.problem != "" {
 		err = fmt.Errorf("%w: %s", err, n.problem)
 	}
-	return &failure{verdict: VerdictNotReady, err: err, hint: advice.Format("%s ends the rollout, unless the daemon has done so", resumeHint)}
+	return &failure{verdict: VerdictNotReady, err: err, hint: advice.Format("%s ends the rollout, unless the daemon has done so", finding.ResumeHint)}
 }

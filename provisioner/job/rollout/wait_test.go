@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -40,8 +42,8 @@ func TestAHoldOrARevertEndsABlockedDrain(t *testing.T) {
 			if late := time.Since(decided); errors.Is(err, rollout.ErrFailed) || late > 10*time.Second || w.boxes["w-1"].k.Unschedulable != held {
 				t.Errorf("held %t: the run ended %s later with %v", held, late, err)
 			}
-			var stop interface{ Finding() rollout.Finding }
-			if held && (!errors.As(err, &stop) || stop.Finding().Code != rollout.CodeHeld) {
+			var stop interface{ Finding() finding.Finding }
+			if held && (!errors.As(err, &stop) || stop.Finding().Code != finding.CodeHeld) {
 				t.Errorf("the daemon cannot tell a hold from %v", err)
 			}
 			if !w.said("default/web-0") {
@@ -74,7 +76,7 @@ func TestAnEndedKubernetesUpgradeLeavesNoNodeVerifying(t *testing.T) {
 		o := w.options("v1.13.4")
 		x := observe(w, &o)
 		w.onRecord = func(r rollout.Record) {
-			if r.State == rollout.Verifying {
+			if r.State == lifecycle.Verifying {
 				w.killAt = w.calls + 1
 			}
 		}
@@ -88,7 +90,7 @@ func TestAnEndedKubernetesUpgradeLeavesNoNodeVerifying(t *testing.T) {
 		if err == nil {
 			_, err = runner.Uncordon(t.Context(), true)
 		}
-		if r := w.records["cp-1"]; err != nil || r.State != rollout.Pending || !strings.Contains(r.Message, r.Target.String()) {
+		if r := w.records["cp-1"]; err != nil || r.State != lifecycle.Pending || !strings.Contains(r.Message, r.Target.String()) {
 			t.Errorf("%v: %+v", err, r)
 		}
 	})

@@ -103,7 +103,7 @@ func TestOneFailureRollsItsWholeWaveBack(t *testing.T) {
 					}
 				}
 				for _, name := range waves[2] {
-					if r := x.records[name]; name != "w-13" && (r.State != rollout.Pending || r.Message != "rolled back, because another node of its wave was not healthy: w-13") {
+					if r := x.records[name]; name != "w-13" && (r.State != lifecycle.Pending || r.Message != "rolled back, because another node of its wave was not healthy: w-13") {
 						t.Errorf("%s is %s: %s", name, r.State, r.Message)
 					}
 				}
@@ -137,7 +137,7 @@ func TestI8AWaveMayBeStoppedOrKilledAtAnyStep(t *testing.T) {
 					_, err = x.run(o)
 				}
 				for _, b := range x.boxes {
-					if b.role == rollout.Worker && (err != nil || b.stored.live != "new" || b.active() != b.stored || x.records[b.Name].State != rollout.Upgraded) {
+					if b.role == rollout.Worker && (err != nil || b.stored.live != "new" || b.active() != b.stored || x.records[b.Name].State != lifecycle.Upgraded) {
 						t.Errorf("step %d, killed %t: the run ended with %v, and %s runs %q and has stored %q", step, kill, err, b.Name, b.active(), b.stored)
 					}
 				}

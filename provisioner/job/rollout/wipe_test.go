@@ -9,10 +9,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 type wipes = map[string][]talos.WipeMethod
@@ -35,7 +35,7 @@ func withShelf(t *testing.T, node string, want wipes, test func(t *testing.T, r 
 	})
 }
 
-func refusedFor(plan web.WipePlan) (codes []string) {
+func refusedFor(plan api.WipePlan) (codes []string) {
 	for _, o := range plan.Refusals {
 		codes = append(codes, o.Code)
 	}
@@ -45,13 +45,13 @@ func refusedFor(plan web.WipePlan) (codes []string) {
 func TestAWipeRebootsOnlyForADiskThatTalosCannotRelease(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		request web.WipeRequest
+		request api.WipeRequest
 		want    wipes
 		boots   int
 	}{
-		"free":         {web.WipeRequest{Disks: []string{"OLD"}, Reboot: true}, wipes{"OLD": {fast}}, 0},
-		"busy":         {web.WipeRequest{Disks: []string{"LVM"}, Reboot: true}, wipes{"LVM": {fast, fast}}, 1},
-		"busy, zeroes": {web.WipeRequest{Disks: []string{"LVM", "OSD"}, Method: "zeroes", Reboot: true}, wipes{"LVM": {fast, zeroes}, "OSD": {zeroes}}, 1},
+		"free":         {api.WipeRequest{Disks: []string{"OLD"}, Reboot: true}, wipes{"OLD": {fast}}, 0},
+		"busy":         {api.WipeRequest{Disks: []string{"LVM"}, Reboot: true}, wipes{"LVM": {fast, fast}}, 1},
+		"busy, zeroes": {api.WipeRequest{Disks: []string{"LVM", "OSD"}, Method: "zeroes", Reboot: true}, wipes{"LVM": {fast, zeroes}, "OSD": {zeroes}}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -71,7 +71,7 @@ func TestI13AWipeDoesNotRebootAControlPlaneThatEtcdNeeds(t *testing.T) {
 	t.Parallel()
 	withShelf(t, "cp-1", wipes{}, func(t *testing.T, r *rack, o rollout.Options) {
 		r.boxes["cp-3"].away = true
-		_, plan, err := r.planWipe(t.Context(), o, web.WipeRequest{Disks: []string{"LVM"}, Reboot: true})
+		_, plan, err := r.planWipe(t.Context(), o, api.WipeRequest{Disks: []string{"LVM"}, Reboot: true})
 		if err != nil || len(plan.Refusals) == 0 || plan.Digest != "" || plan.Command != "" {
 			t.Errorf("plan %+v: %v", plan, err)
 		}
@@ -81,12 +81,12 @@ func TestI13AWipeDoesNotRebootAControlPlaneThatEtcdNeeds(t *testing.T) {
 func TestARefusedWipeNamesTheOneCommandThatLiftsAllRefusals(t *testing.T) {
 	t.Parallel()
 	withShelf(t, "w-1", wipes{}, func(t *testing.T, r *rack, o rollout.Options) {
-		_, plan, err := r.planWipe(t.Context(), o, web.WipeRequest{Disks: []string{"/dev/sdc", "OSD"}})
+		_, plan, err := r.planWipe(t.Context(), o, api.WipeRequest{Disks: []string{"/dev/sdc", "OSD"}})
 		const want = "provision wipe w-1 --cluster prod --disk LVM,OSD --method zeroes --reboot"
 		if err != nil || plan.Command != want || !slices.Equal(refusedFor(plan), []string{"disk-busy", "ceph-labels"}) {
 			t.Errorf("plan %+v: %v", plan, err)
 		}
-		if _, plan, err = r.planWipe(t.Context(), o, web.WipeRequest{Disks: []string{"SYSTEM", "OSD"}}); err != nil || plan.Command != "" {
+		if _, plan, err = r.planWipe(t.Context(), o, api.WipeRequest{Disks: []string{"SYSTEM", "OSD"}}); err != nil || plan.Command != "" {
 			t.Errorf("for the system disk, it offers %q: %v", plan.Command, err)
 		}
 	})
@@ -110,7 +110,7 @@ func TestI14AWipeIdentifiesItsDisksAgainAfterThePlan(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			withShelf(t, "w-1", c.want, func(t *testing.T, r *rack, o rollout.Options) {
-				wipe, _, err := r.planWipe(t.Context(), o, web.WipeRequest{Disks: []string{"/dev/sdb"}})
+				wipe, _, err := r.planWipe(t.Context(), o, api.WipeRequest{Disks: []string{"/dev/sdb"}})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -128,7 +128,7 @@ func TestTheDigestOfAWipeChangesWithWhatItDestroys(t *testing.T) {
 	t.Parallel()
 	withShelf(t, "w-1", wipes{}, func(t *testing.T, r *rack, o rollout.Options) {
 		digest := func(method string) string {
-			_, plan, err := r.planWipe(t.Context(), o, web.WipeRequest{Disks: []string{"/dev/sdb"}, Method: method})
+			_, plan, err := r.planWipe(t.Context(), o, api.WipeRequest{Disks: []string{"/dev/sdb"}, Method: method})
 			if err != nil || plan.Digest == "" {
 				t.Fatalf("plan %+v: %v", plan, err)
 			}

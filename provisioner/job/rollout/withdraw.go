@@ -10,7 +10,9 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // This file ends a run without completing it. Nothing here installs or reboots.
@@ -95,13 +97,13 @@ func (r *Runner) requireNoUnbooted(ctx context.Context, run Run, n Record) error
 func (r *Runner) busyUntil(ctx context.Context, n Record) time.Time {
 	t := r.o.Timeouts
 	switch {
-	case !n.touched() || n.State == Failed:
+	case !n.touched() || n.State == lifecycle.Failed:
 	case !n.TryEnds.IsZero():
 		return n.TryEnds.Add(t.Grace)
 	case n.Disruption != DisruptionReboot || !n.applied() || booted(n, r.inspect(ctx, n.Host)):
-	case n.State == Drained:
+	case n.State == lifecycle.Drained:
 		return n.Since.Add(t.Install + t.Reboot)
-	case n.State == Rebooting:
+	case n.State == lifecycle.Rebooting:
 		return n.Since.Add(t.Reboot)
 	}
 	return time.Time{}
@@ -187,14 +189,14 @@ func findRecord(records []Record, m Machine) (Record, bool) {
 }
 
 // isOpen reports whether a node has a record, and its turn has failed or has not ended.
-func (r Record) isOpen() bool { return r.Node != "" && (r.touched() || r.State == Failed) }
+func (r Record) isOpen() bool { return r.Node != "" && (r.touched() || r.State == lifecycle.Failed) }
 
 func (r *Runner) returnToService(ctx context.Context, s Survey, m Machine, result *Result) error {
 	ours := m.Kubernetes != nil && m.Kubernetes.Ours
-	if r.run.Software == SoftwareKubernetes && m.Last.State == Verifying && !ours { // no repair can follow, whatever its health
+	if r.run.Software == SoftwareKubernetes && m.Last.State == lifecycle.Verifying && !ours { // no repair can follow, whatever its health
 		n := &node{r: r, record: m.Last}
 		message := kinds.EndedHalfway + "Kubernetes cannot be downgraded: it keeps " + m.Last.part() + ", so finish the upgrade to that version"
-		return n.enter(ctx, transition{State: Pending, Message: message})
+		return n.enter(ctx, transition{State: lifecycle.Pending, Message: message})
 	}
 	found := s.reasonsToStayCordoned(r.o.Cluster, m)
 	if len(found) == 0 && ours {
@@ -226,14 +228,14 @@ func (r *Runner) returnToService(ctx context.Context, s Survey, m Machine, resul
 }
 
 // reasonsToStayCordoned returns why a node is not known to be fit for pods (I14).
-func (s Survey) reasonsToStayCordoned(cluster string, m Machine) []Finding {
+func (s Survey) reasonsToStayCordoned(cluster string, m Machine) []finding.Finding {
 	switch {
 	case m.Held != "":
-		return []Finding{m.HeldFinding()}
+		return []finding.Finding{m.HeldFinding()}
 	case m.Last.Cordoned && s.KubernetesErr != nil:
-		return []Finding{Find(CodeKubernetesAPI, m.Name, "the Kubernetes API does not respond: %v", s.KubernetesErr)}
+		return []finding.Finding{finding.Find(finding.CodeKubernetesAPI, m.Name, "the Kubernetes API does not respond: %v", s.KubernetesErr)}
 	case m.Running.Reached && m.Last.UUID != "" && !sameUUID(m.Last.UUID, m.Running.Facts.UUID):
-		return []Finding{Find(CodeWrongMachine, m.Name, "%s", describe(m.Last, VerdictOtherMachine, m.Running))}
+		return []finding.Finding{finding.Find(finding.CodeWrongMachine, m.Name, "%s", describe(m.Last, VerdictOtherMachine, m.Running))}
 	}
 	var p planner
 	p.Cluster = cluster
@@ -245,14 +247,14 @@ func (s Survey) reasonsToStayCordoned(cluster string, m Machine) []Finding {
 }
 
 // probeCordoned repeats the probes of a node whose turn has not ended. A node that cannot start a pod is Ready all the same.
-func (r *Runner) probeCordoned(ctx context.Context, m Machine) []Finding {
+func (r *Runner) probeCordoned(ctx context.Context, m Machine) []finding.Finding {
 	if !m.Last.isOpen() || !m.Last.isUnconfirmed(m.Running) {
 		return nil
 	}
 	n := &node{r: r, record: m.Last}
 	n.probes = n.newProbes(ctx)
 	if loss := n.findLoss(ctx, m.Host); loss.err != nil {
-		return []Finding{Find(CodeNotReady, m.Name, "%s", loss.describeLoss())}
+		return []finding.Finding{finding.Find(finding.CodeNotReady, m.Name, "%s", loss.describeLoss())}
 	}
 	return nil
 }
@@ -260,13 +262,13 @@ func (r *Runner) probeCordoned(ctx context.Context, m Machine) []Finding {
 // closeRecord stores that a healthy node is no longer in a turn. The record stays for as long as the node runs an unconfirmed config.
 func (r *Runner) closeRecord(ctx context.Context, m Machine) error {
 	n, last := &node{r: r, record: m.Last}, m.Last
-	over := last.isOpen() && (last.State != Failed || r.run.Withdrawn)
+	over := last.isOpen() && (last.State != lifecycle.Failed || r.run.Withdrawn)
 	if last.Config != "" && last.isUnconfirmed(m.Running) && (r.o.Configs == nil || len(r.o.Configs.Drift(ctx, m.Name, m.Host, m.Running.Version).Keys) > 0) {
 		over = false // it is repaired next
 	}
 	switch {
 	case over:
-		return n.enter(ctx, transition{State: Pending, Message: kinds.EndedWithout, Change: func(r *Record) { r.Cordoned = false }})
+		return n.enter(ctx, transition{State: lifecycle.Pending, Message: kinds.EndedWithout, Change: func(r *Record) { r.Cordoned = false }})
 	case last.Cordoned, last.Fallback != "":
 		return n.update(ctx, func(r *Record) {
 			r.Verdict, r.Error, r.Hint = last.Verdict, last.Error, last.Hint

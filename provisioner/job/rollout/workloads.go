@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
@@ -81,7 +82,9 @@ func (r Record) hasWorkloads() bool { return r.Workloads != nil && len(r.Workloa
 
 // failedAfterUncordon reports whether a turn has failed with its workloads still unconfirmed. Unlike the verdict, that outlasts
 // the cleanup after a withdrawn rollout.
-func (r Record) failedAfterUncordon() bool { return r.FailedIn == Uncordoned && r.hasWorkloads() }
+func (r Record) failedAfterUncordon() bool {
+	return r.FailedIn == lifecycle.Uncordoned && r.hasWorkloads()
+}
 
 // awaitWorkloads returns a *guard.WorkloadError if they do not come back.
 func (n *node) awaitWorkloads(ctx context.Context) error {
@@ -90,7 +93,7 @@ func (n *node) awaitWorkloads(ctx context.Context) error {
 		return nil
 	}
 	// Only in this state does the node not count as unavailable. In any other, two nodes would wait for each other.
-	isBack := n.record.State == Uncordoned
+	isBack := n.record.State == lifecycle.Uncordoned
 	return guard.WorkloadWait{
 		API: api, Before: *n.record.Workloads, Rebooted: isBack && n.record.Disruption == DisruptionReboot,
 		Timeout: n.r.o.Timeouts.Verify, Poll: n.r.o.Timeouts.Poll, Redact: n.r.redactorFor(ctx, n.record.Host),
@@ -102,7 +105,7 @@ func (n *node) awaitWorkloads(ctx context.Context) error {
 
 // noteSkipped keeps the result from looking as if all workloads were back (I21).
 func (n *node) noteSkipped(ref workloads.Ref) {
-	f := Find(CodeDowntime, "", "%s lacked a Ready pod after a node's turn, and was not awaited because of its annotation", ref)
+	f := finding.Find(finding.CodeDowntime, "", "%s lacked a Ready pod after a node's turn, and was not awaited because of its annotation", ref)
 	f.Hint = "check it; to let it stop rollouts again, run `" + ref.UnskipCommand() + "`"
 	n.r.unrecovered.add(f)
 }
@@ -110,10 +113,10 @@ func (n *node) noteSkipped(ref workloads.Ref) {
 // resultNotes collects findings from turns that run at the same time.
 type resultNotes struct {
 	mu    sync.Mutex
-	found []Finding
+	found []finding.Finding
 }
 
-func (r *resultNotes) add(f Finding) {
+func (r *resultNotes) add(f finding.Finding) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !slices.Contains(r.found, f) {
@@ -121,7 +124,7 @@ func (r *resultNotes) add(f Finding) {
 	}
 }
 
-func (r *resultNotes) list() []Finding {
+func (r *resultNotes) list() []finding.Finding {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.found)
@@ -135,7 +138,7 @@ func (n *node) requireWorkloads(ctx context.Context) error {
 	case !timedOut:
 		return err
 	case n.record.Repair && n.onlyRevisitsNodes(ctx):
-		f := Find(CodeDowntime, n.record.Node, "its repair has not brought every workload back: %s", short.Problem)
+		f := finding.Find(finding.CodeDowntime, n.record.Node, "its repair has not brought every workload back: %s", short.Problem)
 		f.Hint = short.Hint
 		n.r.unrecovered.add(f)
 		return n.r.announce(ctx, []Record{n.record}, f.Text)
@@ -152,7 +155,7 @@ func (n *node) requireWorkloads(ctx context.Context) error {
 func (n *node) onlyRevisitsNodes(ctx context.Context) bool {
 	plan, err := n.r.plan(ctx, n.record.Node)
 	return err == nil && !slices.ContainsFunc(plan.with(ActionUpgrade), func(p PlanNode) bool {
-		return n.r.lastRecord(p.machine).State != Upgraded
+		return n.r.lastRecord(p.machine).State != lifecycle.Upgraded
 	})
 }
 
@@ -160,9 +163,9 @@ func (n *node) onlyRevisitsNodes(ctx context.Context) bool {
 func (n *node) awaitEvictedPods(ctx context.Context) error {
 	err := n.awaitWorkloads(ctx)
 	if short, timedOut := errors.AsType[*guard.WorkloadError](err); timedOut {
-		f := Find(CodeNotReady, n.record.Node, "was drained and uncordoned, but %s", short.Problem)
+		f := finding.Find(finding.CodeNotReady, n.record.Node, "was drained and uncordoned, but %s", short.Problem)
 		f.Hint = short.Hint
-		n.stopped = Parked(n.r.o.Cluster, []Finding{f})
+		n.stopped = Parked(n.r.o.Cluster, []finding.Finding{f})
 		return nil
 	}
 	return err
@@ -186,16 +189,16 @@ func (r *Runner) redactorFor(ctx context.Context, host string) func(string) stri
 }
 
 // planDowntime names the workloads that no order of nodes can keep available.
-func (r *Runner) planDowntime(ctx context.Context, plan Plan) []Finding {
+func (r *Runner) planDowntime(ctx context.Context, plan Plan) []finding.Finding {
 	for _, p := range plan.with(ActionResume) {
 		if k := p.machine.Kubernetes; k != nil && k.Unschedulable { // the pods that its drain has evicted would count as lost
 			return nil
 		}
 	}
 	texts := guard.DescribeDowntime(ctx, r.o.Kubernetes, plan.listRebootedNodes())
-	found := make([]Finding, 0, len(texts))
+	found := make([]finding.Finding, 0, len(texts))
 	for _, text := range texts {
-		found = append(found, Find(CodeDowntime, "", "%s", text))
+		found = append(found, finding.Find(finding.CodeDowntime, "", "%s", text))
 	}
 	return found
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
@@ -245,7 +246,7 @@ func TestI24ARevertIsNotBlockedByAWorkloadButAFixMustHelp(t *testing.T) {
 			}
 			if !tt.fails {
 				wantRepaired(d.world, tt.config)
-				if noted := slices.ContainsFunc(result.Findings, func(f rollout.Finding) bool { return f.Code == rollout.CodeDowntime }); noted == tt.helps {
+				if noted := slices.ContainsFunc(result.Findings, func(f finding.Finding) bool { return f.Code == finding.CodeDowntime }); noted == tt.helps {
 					t.Errorf("%s: the result has %v", name, result.Findings)
 				}
 			}
@@ -323,7 +324,7 @@ func TestAPlanWithRebootsNamesDowntimeInAShortNote(t *testing.T) {
 			d, o := newDatabase(t)
 			o.Configs = configsOf(d.world, config)
 			plan, _, err := applyPlan(d.world, o)
-			if note := findingOf(plan, rollout.CodeDowntime).Text; err != nil || strings.Contains(note, "shop/cart") != reboots || len(note) > 400 {
+			if note := findingOf(plan, finding.CodeDowntime).Text; err != nil || strings.Contains(note, "shop/cart") != reboots || len(note) > 400 {
 				t.Errorf("%s: %q, %v", config, note, err)
 			}
 		})
@@ -342,7 +343,7 @@ func TestThePlanAfterAFailedWorkloadStillNamesDowntime(t *testing.T) {
 		}
 		o.Continue = true
 		plan, _, _ := applyPlan(d.world, o)
-		if !plan.Has(rollout.ActionResume) || findingOf(plan, rollout.CodeDowntime).Text == "" {
+		if !plan.Has(rollout.ActionResume) || findingOf(plan, finding.CodeDowntime).Text == "" {
 			t.Errorf("want a resumed node and a note on downtime: %+v", plan)
 		}
 	})

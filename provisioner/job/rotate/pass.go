@@ -25,7 +25,7 @@ type Pass struct {
 	File     *record.FileVersion
 	Cluster  *live.Cluster
 	Members  func(context.Context) ([]rollout.Member, error)
-	Timeouts rollout.Timeouts
+	Timeouts guard.Timeouts
 }
 
 func (p *Pass) state() *rotation.State { return p.Bundle.Rotation }

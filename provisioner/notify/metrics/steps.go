@@ -3,7 +3,6 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/pace"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -41,7 +40,7 @@ func newSteps() *steps {
 	}
 	for i, state := range lifecycle.Installation() {
 		s.rank[string(state)] = i + 1
-		if state != install.Ready {
+		if state != lifecycle.Ready {
 			s.durations.WithLabelValues(string(state), advanced)
 		}
 	}
@@ -89,19 +88,19 @@ func (s *steps) event(e store.Event) {
 		s.failures.WithLabelValues(outcome, e.Cause).Inc()
 	case outcome == retried:
 		s.retries.Inc()
-	case e.State == string(install.PowerCycled):
+	case e.State == string(lifecycle.PowerCycled):
 		s.powerOns.Inc()
 	}
 }
 
 // ends reports whether a state ends a run without reaching its goal.
-func (s *steps) ends(state string) bool { return install.State(state).GivenUp() }
+func (s *steps) ends(state string) bool { return lifecycle.State(state).GivenUp() }
 
 func (s *steps) outcome(e store.Event) string {
 	switch {
-	case e.State == string(install.Failed):
+	case e.State == string(lifecycle.Failed):
 		return failed
-	case e.State == string(install.Held):
+	case e.State == string(lifecycle.Held):
 		return held
 	case s.rank[e.State] < s.rank[e.Previous]:
 		return retried

@@ -22,9 +22,6 @@ type Kubernetes interface {
 	Workloads() workloads.API
 }
 
-// ErrVolumesHidden is returned by Attached if the user of the kubeconfig may drain nodes, but not see their volumes.
-var ErrVolumesHidden = errors.New("the kubeconfig has no permission to read the node's volumes")
-
 // Node is a Node object, with the limits for calls about it.
 type Node struct {
 	API  Kubernetes
@@ -145,7 +142,7 @@ func (n Node) awaitDetached(ctx context.Context, deadline time.Time, tell func(s
 		switch {
 		case err == nil && len(volumes) == 0:
 			return wording.Drained, nil
-		case errors.Is(err, ErrVolumesHidden):
+		case errors.Is(err, workloads.ErrVolumesHidden):
 			return wording.Drained + "; it is unknown whether its volumes are detached: " + err.Error(), nil
 		case err != nil && isLate:
 			return "", fmt.Errorf("the pods of %s are gone, but it is unknown whether their volumes are detached: %w", n.Name, err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 // gatesPerRecovery makes the default time for storage two hours without progress, because one large volume can take that long.
@@ -66,3 +67,31 @@ func (s Storage) Judge(ctx context.Context, now workloads.Storage, accepted map[
 
 // RecoveryPatience returns how long storage is awaited without progress.
 func RecoveryPatience(gate time.Duration) time.Duration { return gatesPerRecovery * gate }
+
+// StorageFindings reports the storage in a plan. A job that has begun waits for degraded data, because it may be the cause.
+func StorageFindings(v StorageVerdict, hasBegun bool) (found []finding.Finding) {
+	if v.Degraded != "" {
+		f := finding.Find(finding.CodeStorageDegraded, "", "%s", v.Degraded)
+		if hasBegun {
+			f.Blocks = finding.ScopeNote
+			f.Hint = "nothing, if it is recovering, because the job waits for that; otherwise repair it, or accept it with --accept-degraded-storage"
+		}
+		found = append(found, f)
+	}
+	if v.Accepted != "" {
+		f := finding.Find(finding.CodeStorageDegraded, "", "this is accepted, although a further node may take the last copy down: %s", v.Accepted)
+		f.Blocks = finding.ScopeNote
+		f.Hint = "nothing; the job still waits for whatever else is missing"
+		found = append(found, f)
+	}
+	if v.Awaited != "" {
+		found = append(found, finding.Find(finding.CodeCheckPassed, "", "each node waits until the data of %s has recovered", v.Awaited))
+	}
+	if v.Unchecked != "" {
+		f := finding.Find(finding.CodeNotVerified, "", "nothing checks that this storage has recovered before the next node goes down: %s", v.Unchecked)
+		f.Hint = "nothing, if it keeps no replicas on the nodes; otherwise add a check to upgrade.checks that is named after it"
+		found = append(found, f)
+	}
+
+	return found
+}

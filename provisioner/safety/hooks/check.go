@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/talos-provision/provision/inventory/maintenance"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 )
 
 // checkFunc runs a check for some nodes. It returns an error if the check fails.
@@ -32,14 +32,14 @@ func checkFuncOf(c maintenance.Check) checkFunc {
 }
 
 // Look runs all checks at the same time. The nodes are about to be upgraded, or have just been upgraded.
-func (s *Set) Look(ctx context.Context, nodes []string) []rollout.Checked {
+func (s *Set) Look(ctx context.Context, nodes []string) []guard.Checked {
 	ctx, cancel := context.WithTimeout(ctx, s.LookTimeout)
 	defer cancel()
-	results := make([]rollout.Checked, len(s.Checks))
+	results := make([]guard.Checked, len(s.Checks))
 	var running sync.WaitGroup
 	for i, c := range s.Checks {
 		running.Go(func() {
-			results[i] = rollout.Checked{Check: c.Name, Err: checkFuncOf(c)(ctx, s, nodes), Patience: c.Timeout.Or(s.Patience)}
+			results[i] = guard.Checked{Check: c.Name, Err: checkFuncOf(c)(ctx, s, nodes), Patience: c.Timeout.Or(s.Patience)}
 		})
 	}
 	running.Wait()

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/maintenance"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 )
 
 // Set contains the checks and hooks for the upgrade of one cluster.
@@ -25,7 +25,7 @@ type Set struct {
 	Poll time.Duration
 }
 
-var _ rollout.Custom = (*Set)(nil)
+var _ guard.Custom = (*Set)(nil)
 
-// ListChecks implements rollout.Custom.
+// ListChecks implements guard.Custom.
 func (s *Set) ListChecks() maintenance.Checks { return s.Checks }

@@ -8,27 +8,27 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/pxe/dhcp"
 )
 
 // Site has the addresses that are in use beside those of the inventory.
 type Site struct {
-	Subnets []settings.Subnet
+	Subnets []dhcp.Subnet
 	// Used has those of this host, the settings, the machine configs and the state.
 	Used []inventory.AddressUse
 }
 
 // Pool is a range of addresses for nodes, and their network.
 type Pool struct {
-	settings.Range
+	dhcp.Range
 	Network netip.Prefix
 }
 
 // String returns the pool as the key addresses has it.
 func (p Pool) String() string { return fmt.Sprintf("%s-%s/%d", p.First, p.Last, p.Network.Bits()) }
 
-func contains(r settings.Range, a netip.Addr) bool {
+func contains(r dhcp.Range, a netip.Addr) bool {
 	return a.IsValid() && r.First.Compare(a) <= 0 && a.Compare(r.Last) <= 0
 }
 
@@ -88,8 +88,8 @@ func (l *Layout) ParsePool(text string, site Site) (Pool, error) {
 		return p, fmt.Errorf("%s is not a range within one network: use the form 10.40.0.11-10.40.0.60/24", text)
 	}
 	for _, s := range site.Subnets {
-		if contains(s.Range, p.First) || contains(p.Range, s.Range.First) {
-			return p, fmt.Errorf("%s-%s is the DHCP range: choose addresses outside it", s.Range.First, s.Range.Last)
+		if contains(rangeOf(s), p.First) || contains(p.Range, s.First) {
+			return p, fmt.Errorf("%s-%s is the DHCP range: choose addresses outside it", s.First, s.Last)
 		}
 	}
 	return p, nil
@@ -123,7 +123,7 @@ func (l *Layout) free(p Pool, site Site, nodes []*Node) []netip.Addr {
 }
 
 func (s Site) leases(a netip.Addr) bool {
-	return slices.ContainsFunc(s.Subnets, func(n settings.Subnet) bool { return contains(n.Range, a) })
+	return slices.ContainsFunc(s.Subnets, func(n dhcp.Subnet) bool { return contains(rangeOf(n), a) })
 }
 
 // LacksAddress reports whether the node is to be installed and has no address.
@@ -136,7 +136,7 @@ func (l *Layout) LikelyPool(site Site) string {
 	if len(known) == 0 || len(lacking) == 0 {
 		return ""
 	}
-	p := Pool{Range: settings.Range{First: known[0].Addr(), Last: address("255.255.255.255")}, Network: known[0]}
+	p := Pool{Range: dhcp.Range{First: known[0].Addr(), Last: address("255.255.255.255")}, Network: known[0]}
 	for range 11 {
 		p.First = p.First.Next()
 	}
@@ -280,3 +280,5 @@ func (l *Layout) CheckVIP() error {
 	}
 	return nil
 }
+
+func rangeOf(s dhcp.Subnet) dhcp.Range { return dhcp.Range{First: s.First, Last: s.Last} }

@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/pxe/dhcp"
 )
 
 func TestTheProposedRangeHasRoomForLaterNodes(t *testing.T) {
@@ -19,16 +19,16 @@ func TestTheProposedRangeHasRoomForLaterNodes(t *testing.T) {
 		"up to another cluster":  {network: "192.0.2.0/24", neighbour: "192.0.2.31", want: "192.0.2.11-192.0.2.30"},
 		"a network that is full": {network: "192.0.2.0/29"},
 	} {
-		subnet := settings.Subnet{CIDR: netip.MustParsePrefix(tt.network)}
+		subnet := dhcp.Subnet{CIDR: netip.MustParsePrefix(tt.network)}
 		if tt.firstLease != "" {
-			subnet.Range = settings.Range{First: address(tt.firstLease), Last: address("192.0.2.40")}
+			subnet.First, subnet.Last = address(tt.firstLease), address("192.0.2.40")
 		}
 		tree := &inventory.Tree{Nodes: []inventory.Node{
 			{Cluster: "prod", Name: "n-1", Install: true},
 			{Cluster: "prod", Name: "n-2", Install: true},
 			{Cluster: "test", Name: "n-3", IP: tt.neighbour},
 		}}
-		got := New(tree, "prod", nil).LikelyPool(Site{Subnets: []settings.Subnet{subnet}})
+		got := New(tree, "prod", nil).LikelyPool(Site{Subnets: []dhcp.Subnet{subnet}})
 		if got != tt.want {
 			t.Errorf("%s: %q, want %q", name, got, tt.want)
 		}

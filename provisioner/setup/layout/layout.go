@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/setup/discovery"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -60,7 +60,7 @@ func New(tree *inventory.Tree, name string, records []store.Node) *Layout {
 			r := known[n.Name]
 			l.Nodes = append(l.Nodes, &Node{
 				Node: n, before: n, Hardware: r.Hardware, Installed: r.ConfiguredBy != "",
-				bootMAC: r.BootMAC, diskRefused: install.Cause(r.Cause) == install.CauseInstallDisk,
+				bootMAC: r.BootMAC, diskRefused: api.Cause(r.Cause) == api.CauseInstallDisk,
 			})
 		}
 	}

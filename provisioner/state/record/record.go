@@ -93,7 +93,7 @@ func (r *Rotation) ContinueCommand(cluster string) advice.Command {
 	return command.With(r.Flags...)
 }
 
-// StartedRollout has the web.UpgradeRequest of a run.
+// StartedRollout has the api.UpgradeRequest of a run.
 type StartedRollout struct {
 	Run       string          `json:"run"`
 	Request   json.RawMessage `json:"request"`

@@ -5,17 +5,17 @@ package backlog
 import (
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
-// The kinds of web.NodeWork besides the rollouts.
+// The kinds of api.NodeWork besides the rollouts.
 const (
 	KindInstall = "install"
 	// KindDeleteFile is for a removed node whose file still has install: true.
 	KindDeleteFile = "delete-file"
 )
 
-// The values of web.NodeWork.Reason. They are part of the API.
+// The values of api.NodeWork.Reason. They are part of the API.
 const (
 	ReasonSuspended = "suspended"
 	ReasonOtherJob  = "other-job"
@@ -41,11 +41,11 @@ type Cluster struct {
 	AutoInstall bool
 	// InstallPause is the reason for which the daemon starts no installation now, or "". RolloutPause is the same for rollouts.
 	InstallPause, RolloutPause string
-	Rollouts                   []web.Rollout
+	Rollouts                   []api.Rollout
 }
 
 // ListWork returns what is left to do. Nodes with the same answer share an entry.
-func ListWork(c Cluster) []web.NodeWork {
+func ListWork(c Cluster) []api.NodeWork {
 	var list workList
 
 	for _, n := range c.Nodes {
@@ -66,7 +66,7 @@ func ListWork(c Cluster) []web.NodeWork {
 // ListDaemonNodes returns the nodes on which the daemon starts some work now.
 func ListDaemonNodes(c Cluster) (names []string) {
 	for _, work := range ListWork(c) {
-		if work.By == web.ByDaemon {
+		if work.By == api.ByDaemon {
 			names = append(names, work.Nodes...)
 		}
 	}
@@ -74,10 +74,10 @@ func ListDaemonNodes(c Cluster) (names []string) {
 	return names
 }
 
-type workList []web.NodeWork
+type workList []api.NodeWork
 
-func (l *workList) add(node string, work web.NodeWork) {
-	i := slices.IndexFunc(*l, func(other web.NodeWork) bool {
+func (l *workList) add(node string, work api.NodeWork) {
+	i := slices.IndexFunc(*l, func(other api.NodeWork) bool {
 		return other.Kind == work.Kind && other.By == work.By && other.Reason == work.Reason
 	})
 	if i < 0 {
@@ -89,14 +89,14 @@ func (l *workList) add(node string, work web.NodeWork) {
 }
 
 // forDaemon returns work that the daemon starts as soon as it has no reason to wait.
-func forDaemon(kind, waitsFor string) web.NodeWork {
+func forDaemon(kind, waitsFor string) api.NodeWork {
 	if waitsFor == "" {
-		return web.NodeWork{Kind: kind, By: web.ByDaemon}
+		return api.NodeWork{Kind: kind, By: api.ByDaemon}
 	}
 
-	return web.NodeWork{Kind: kind, By: web.ByDaemonLater, Reason: waitsFor}
+	return api.NodeWork{Kind: kind, By: api.ByDaemonLater, Reason: waitsFor}
 }
 
-func forOperator(kind, reason string) web.NodeWork {
-	return web.NodeWork{Kind: kind, By: web.ByOperator, Reason: reason}
+func forOperator(kind, reason string) api.NodeWork {
+	return api.NodeWork{Kind: kind, By: api.ByOperator, Reason: reason}
 }

@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // waits has the end of each wait of the daemon.
@@ -21,9 +21,9 @@ var waits = map[string]string{
 }
 
 // DescribeDaemonWork returns a line for each entry that the daemon takes care of. What needs an operator is a blocker.
-func DescribeDaemonWork(list []web.NodeWork) (lines []string) {
+func DescribeDaemonWork(list []api.NodeWork) (lines []string) {
 	for _, work := range list {
-		if work.By == web.ByOperator {
+		if work.By == api.ByOperator {
 			continue
 		}
 

@@ -1,6 +1,6 @@
 package backlog
 
-import "github.com/talos-provision/provision/provisioner/web"
+import "github.com/talos-provision/provision/provisioner/api"
 
 // Presence says whether a node is installed in its cluster.
 type Presence int
@@ -27,7 +27,7 @@ type Node struct {
 }
 
 // decideInstall lets the daemon go ahead on a node of unknown presence, because the plan of its job asks the machine (I2).
-func (c Cluster) decideInstall(n Node) (work web.NodeWork, isLeft bool) {
+func (c Cluster) decideInstall(n Node) (work api.NodeWork, isLeft bool) {
 	isAutomatic := c.AutoInstall && n.IsRequested
 
 	switch {

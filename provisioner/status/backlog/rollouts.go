@@ -3,11 +3,11 @@ package backlog
 import (
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
-func (c Cluster) decideRollout(r web.Rollout, node string) web.NodeWork {
+func (c Cluster) decideRollout(r api.Rollout, node string) api.NodeWork {
 	reason := ""
 	switch {
 	case IsBlocked(r):
@@ -36,17 +36,17 @@ func (c Cluster) decideRollout(r web.Rollout, node string) web.NodeWork {
 }
 
 // IsBlocked reports whether a finding keeps a rollout from every node.
-func IsBlocked(r web.Rollout) bool {
-	return slices.ContainsFunc(r.Findings, func(o web.Obstacle) bool { return !o.LeavesOut })
+func IsBlocked(r api.Rollout) bool {
+	return slices.ContainsFunc(r.Findings, func(o api.Obstacle) bool { return !o.LeavesOut })
 }
 
 // IsLeftOut reports whether a rollout skips a node.
-func IsLeftOut(r web.Rollout, node string) bool {
-	return slices.ContainsFunc(r.Findings, func(o web.Obstacle) bool { return o.LeavesOut && slices.Contains(o.Nodes, node) })
+func IsLeftOut(r api.Rollout, node string) bool {
+	return slices.ContainsFunc(r.Findings, func(o api.Obstacle) bool { return o.LeavesOut && slices.Contains(o.Nodes, node) })
 }
 
 // ListProceeding returns the nodes that a rollout changes once it is started. It returns none for one that is blocked.
-func ListProceeding(r web.Rollout) (names []string) {
+func ListProceeding(r api.Rollout) (names []string) {
 	for _, n := range r.Nodes {
 		if !IsBlocked(r) && !IsLeftOut(r, n.Node) {
 			names = append(names, n.Node)
@@ -57,16 +57,16 @@ func ListProceeding(r web.Rollout) (names []string) {
 }
 
 // consentCodes are the findings that only a flag of an operator overrules.
-var consentCodes = []rollout.Code{rollout.CodeConfigBreaking, rollout.CodeDowngrade, rollout.CodeSingleNode}
+var consentCodes = []finding.Code{finding.CodeConfigBreaking, finding.CodeDowngrade, finding.CodeSingleNode}
 
 // NeedsConsent reports whether a finding keeps the daemon from ever starting a rollout.
-func NeedsConsent(r web.Rollout) bool {
-	needsFlag := slices.ContainsFunc(r.Findings, func(o web.Obstacle) bool { return slices.Contains(consentCodes, rollout.Code(o.Code)) })
+func NeedsConsent(r api.Rollout) bool {
+	needsFlag := slices.ContainsFunc(r.Findings, func(o api.Obstacle) bool { return slices.Contains(consentCodes, finding.Code(o.Code)) })
 
 	return needsFlag || slices.ContainsFunc(r.Findings, IsWrongVersion)
 }
 
 // IsWrongVersion reports whether a rollout cannot reach its target at all, so that the inventory must name another one.
-func IsWrongVersion(o web.Obstacle) bool {
-	return o.Code == string(rollout.CodeTalosTooNew) || o.Code == string(rollout.CodeKubernetesDowngrade)
+func IsWrongVersion(o api.Obstacle) bool {
+	return o.Code == string(finding.CodeTalosTooNew) || o.Code == string(finding.CodeKubernetesDowngrade)
 }

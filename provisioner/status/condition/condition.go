@@ -9,31 +9,32 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/causes"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/backlog"
 	"github.com/talos-provision/provision/provisioner/status/diagnosis"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Facts are the records and the latest observations of one cluster. What is not known is zero.
 type Facts struct {
 	Cluster     string
 	Now         time.Time
-	Inventory   web.InventoryInfo
-	Jobs        []web.Job // the newest first
-	Rollout     web.UpgradeInfo
-	Suspensions []web.Suspension
-	Restores    web.PendingRestores
-	Comparison  web.Comparison
-	Health      web.ClusterHealth
+	Inventory   api.InventoryInfo
+	Jobs        []api.Job // the newest first
+	Rollout     api.UpgradeInfo
+	Suspensions []api.Suspension
+	Restores    api.PendingRestores
+	Comparison  api.Comparison
+	Health      api.ClusterHealth
 	// Nodes may be missing for a healthy cluster without holds and open jobs.
-	Nodes []web.NodeStatus
+	Nodes []api.NodeStatus
 	// Failures are the records of the nodes that their last job has given up. They are read with Nodes.
 	Failures []store.Node
 	Holds    []store.Hold
-	Backup   web.BackupStatus
+	Backup   api.BackupStatus
 	// NeedsBackupKey means that backup.recipients is set.
 	NeedsBackupKey bool
 	// Rotation is nil unless a rollout has begun a rotation of secrets that is not finished.
@@ -59,57 +60,57 @@ type Facts struct {
 // blockerKinds has every kind of blocker, in the order in which one depends on another. A finder may give a blocker another cause.
 var blockerKinds = []struct {
 	code   string
-	cause  diagnosis.Cause
-	status web.ConditionStatus
-	find   func(Facts) []web.Blocker
+	cause  causes.Cause
+	status api.ConditionStatus
+	find   func(Facts) []api.Blocker
 }{
-	{web.BlockerRejected, diagnosis.InventoryRejected, web.ConditionBlocked, rejectedInventory}, // it refuses the commands of the others
-	{web.BlockerRestore, diagnosis.RestoreUnfinished, web.ConditionBlocked, unfinishedRestore},
-	{web.BlockerUnhealthy, "", web.ConditionUnhealthy, findMachines(diagnosis.Cause.IsUrgent)},
-	{web.BlockerUnhealthy, diagnosis.HealthRule, web.ConditionUnhealthy, unhealthyBesideJobs},
-	{web.BlockerRolloutBlocked, diagnosis.NoInstaller, web.ConditionBlocked, missingImages},
-	{web.BlockerOnHold, "", web.ConditionBlocked, findMachines(isHoldOfJob)},
-	{web.BlockerUnhealthy, diagnosis.InstallFailed, web.ConditionUnhealthy, failedInstallations},
-	{web.BlockerRemoval, diagnosis.JobUnfinished, web.ConditionSuspended, findUrgent(record.KindRemoval)},
-	{web.BlockerRolloutStopped, diagnosis.JobUnfinished, web.ConditionSuspended, findUrgent(record.KindWipe)},
-	{web.BlockerInstallStopped, diagnosis.JobUnfinished, web.ConditionSuspended, pressingInstallations},
-	{web.BlockerOutOfSync, diagnosis.NotInstalled, web.ConditionBlocked, missingControlPlanes},
-	{web.BlockerRolloutFailed, diagnosis.RolloutFailed, web.ConditionSuspended, failedRollout},
-	{web.BlockerRolloutStopped, diagnosis.JobUnfinished, web.ConditionSuspended, stoppedRollout},
-	{web.BlockerInstallStopped, diagnosis.JobUnfinished, web.ConditionSuspended, findUrgent(record.KindInstall)},
-	{web.BlockerRolloutStopped, diagnosis.JobUnfinished, web.ConditionSuspended, unbegunRollouts},
-	{web.BlockerSuspended, diagnosis.Suspended, web.ConditionSuspended, suspensions},
-	{web.BlockerUnhealthy, diagnosis.HealthRule, web.ConditionUnhealthy, unhealthy},
-	{web.BlockerRejected, diagnosis.SourceUnreachable, web.ConditionBlocked, unreachableSource},
-	{web.BlockerRotation, diagnosis.RotationUnfinished, web.ConditionDegraded, unfinishedRotation},
-	{web.BlockerRolloutBlocked, diagnosis.RolloutBlocked, web.ConditionBlocked, blockedRollouts},
-	{web.BlockerRemoval, diagnosis.JobUnfinished, web.ConditionDegraded, findWaiting(record.KindRemoval)},
-	{web.BlockerRemoval, diagnosis.JobUnfinished, web.ConditionDegraded, abandonedRemovals},
-	{web.BlockerRolloutStopped, diagnosis.JobUnfinished, web.ConditionDegraded, findWaiting(record.KindWipe)},
-	{web.BlockerInstallStopped, diagnosis.JobUnfinished, web.ConditionDegraded, findWaiting(record.KindInstall)},
-	{web.BlockerOnHold, "", web.ConditionDegraded, repairs},
-	{web.BlockerCordoned, diagnosis.Cordoned, web.ConditionDegraded, cordons},
-	{web.BlockerBackup, diagnosis.BackupFailing, web.ConditionDegraded, failingBackup},
-	{web.BlockerSettings, diagnosis.SettingsOutdated, web.ConditionDegraded, outdatedSettings},
-	{web.BlockerOutOfSync, diagnosis.RolloutPending, web.ConditionOutOfSync, manualRollouts},
-	{web.BlockerOutOfSync, diagnosis.RolloutBlocked, web.ConditionOutOfSync, leftOutNodes},
-	{web.BlockerUnmanaged, diagnosis.Unmanaged, web.ConditionOutOfSync, unmanagedMembers}, // it may have the machine or the name of a new node
-	{web.BlockerOutOfSync, diagnosis.NotInstalled, web.ConditionOutOfSync, uninstalledNodes},
-	{web.BlockerUnhealthy, diagnosis.NeverSeen, web.ConditionUnknown, unseenCluster},
+	{api.BlockerRejected, causes.InventoryRejected, api.ConditionBlocked, rejectedInventory}, // it refuses the commands of the others
+	{api.BlockerRestore, causes.RestoreUnfinished, api.ConditionBlocked, unfinishedRestore},
+	{api.BlockerUnhealthy, "", api.ConditionUnhealthy, findMachines(causes.Cause.IsUrgent)},
+	{api.BlockerUnhealthy, causes.HealthRule, api.ConditionUnhealthy, unhealthyBesideJobs},
+	{api.BlockerRolloutBlocked, causes.NoInstaller, api.ConditionBlocked, missingImages},
+	{api.BlockerOnHold, "", api.ConditionBlocked, findMachines(isHoldOfJob)},
+	{api.BlockerUnhealthy, causes.InstallFailed, api.ConditionUnhealthy, failedInstallations},
+	{api.BlockerRemoval, causes.JobUnfinished, api.ConditionSuspended, findUrgent(record.KindRemoval)},
+	{api.BlockerRolloutStopped, causes.JobUnfinished, api.ConditionSuspended, findUrgent(record.KindWipe)},
+	{api.BlockerInstallStopped, causes.JobUnfinished, api.ConditionSuspended, pressingInstallations},
+	{api.BlockerOutOfSync, causes.NotInstalled, api.ConditionBlocked, missingControlPlanes},
+	{api.BlockerRolloutFailed, causes.RolloutFailed, api.ConditionSuspended, failedRollout},
+	{api.BlockerRolloutStopped, causes.JobUnfinished, api.ConditionSuspended, stoppedRollout},
+	{api.BlockerInstallStopped, causes.JobUnfinished, api.ConditionSuspended, findUrgent(record.KindInstall)},
+	{api.BlockerRolloutStopped, causes.JobUnfinished, api.ConditionSuspended, unbegunRollouts},
+	{api.BlockerSuspended, causes.Suspended, api.ConditionSuspended, suspensions},
+	{api.BlockerUnhealthy, causes.HealthRule, api.ConditionUnhealthy, unhealthy},
+	{api.BlockerRejected, causes.SourceUnreachable, api.ConditionBlocked, unreachableSource},
+	{api.BlockerRotation, causes.RotationUnfinished, api.ConditionDegraded, unfinishedRotation},
+	{api.BlockerRolloutBlocked, causes.RolloutBlocked, api.ConditionBlocked, blockedRollouts},
+	{api.BlockerRemoval, causes.JobUnfinished, api.ConditionDegraded, findWaiting(record.KindRemoval)},
+	{api.BlockerRemoval, causes.JobUnfinished, api.ConditionDegraded, abandonedRemovals},
+	{api.BlockerRolloutStopped, causes.JobUnfinished, api.ConditionDegraded, findWaiting(record.KindWipe)},
+	{api.BlockerInstallStopped, causes.JobUnfinished, api.ConditionDegraded, findWaiting(record.KindInstall)},
+	{api.BlockerOnHold, "", api.ConditionDegraded, repairs},
+	{api.BlockerCordoned, causes.Cordoned, api.ConditionDegraded, cordons},
+	{api.BlockerBackup, causes.BackupFailing, api.ConditionDegraded, failingBackup},
+	{api.BlockerSettings, causes.SettingsOutdated, api.ConditionDegraded, outdatedSettings},
+	{api.BlockerOutOfSync, causes.RolloutPending, api.ConditionOutOfSync, manualRollouts},
+	{api.BlockerOutOfSync, causes.RolloutBlocked, api.ConditionOutOfSync, leftOutNodes},
+	{api.BlockerUnmanaged, causes.Unmanaged, api.ConditionOutOfSync, unmanagedMembers}, // it may have the machine or the name of a new node
+	{api.BlockerOutOfSync, causes.NotInstalled, api.ConditionOutOfSync, uninstalledNodes},
+	{api.BlockerUnhealthy, causes.NeverSeen, api.ConditionUnknown, unseenCluster},
 }
 
 // statusOfCause has the causes whose status is not that of their kind.
-var statusOfCause = map[diagnosis.Cause]web.ConditionStatus{
-	diagnosis.StaleEtcd: web.ConditionBlocked,
-	diagnosis.NoNetwork: web.ConditionUnknown, // the nodes may be fine
+var statusOfCause = map[causes.Cause]api.ConditionStatus{
+	causes.StaleEtcd: api.ConditionBlocked,
+	causes.NoNetwork: api.ConditionUnknown, // the nodes may be fine
 }
 
 // Of returns the condition of a cluster.
-func Of(f Facts) web.Condition {
+func Of(f Facts) api.Condition {
 	f.machineFacts = f.describeMachines()
 	f.machines = diagnosis.Diagnose(f.machineFacts)
 
-	c := web.Condition{Cluster: f.Cluster, Work: f.listWork(), Unprobed: f.Unprobed}
+	c := api.Condition{Cluster: f.Cluster, Work: f.listWork(), Unprobed: f.Unprobed}
 	if f.Inventory.Commit != nil {
 		c.Commit = f.Inventory.Commit.Hash
 	}
@@ -125,7 +126,7 @@ func Of(f Facts) web.Condition {
 				c.Since = b.Since
 				c.Next = b.Command
 			}
-			if !slices.ContainsFunc(c.Blockers, func(earlier web.Blocker) bool { return reflect.DeepEqual(earlier, b) }) {
+			if !slices.ContainsFunc(c.Blockers, func(earlier api.Blocker) bool { return reflect.DeepEqual(earlier, b) }) {
 				c.Blockers = append(c.Blockers, b)
 			}
 		}
@@ -135,17 +136,17 @@ func Of(f Facts) web.Condition {
 	}
 	switch c.Message = f.unknown(); {
 	case c.Running != "":
-		c.Status, c.Message = web.ConditionProgressing, ""
+		c.Status, c.Message = api.ConditionProgressing, ""
 	case c.Message != "":
-		c.Status = web.ConditionUnknown
+		c.Status = api.ConditionUnknown
 	default:
-		c.Status = web.ConditionReady
+		c.Status = api.ConditionReady
 	}
 	return c
 }
 
 // writeTexts fills the fields for programs that know no steps.
-func writeTexts(b web.Blocker) web.Blocker {
+func writeTexts(b api.Blocker) api.Blocker {
 	b.Message = prefixed(b.Summary, b.Detail)
 	b.Command = b.Step.String()
 	b.Hint = advice.JoinHints(b.Step.Text, joinSentences(b.Instead))
@@ -182,14 +183,14 @@ func (f Facts) running() (text string, since time.Time) {
 }
 
 // activeJob includes a job of another process. It is zero if there is none.
-func (f Facts) activeJob() web.Job {
-	if i := slices.IndexFunc(f.Jobs, func(j web.Job) bool { return j.Active }); i >= 0 {
+func (f Facts) activeJob() api.Job {
+	if i := slices.IndexFunc(f.Jobs, func(j api.Job) bool { return j.Active }); i >= 0 {
 		return f.Jobs[i]
 	}
 	if u := f.Rollout; len(u.Nodes) > 0 && u.Finished.IsZero() && u.Stopped == "" && u.Waits == "" {
-		return web.Job{Past: store.Past{ID: u.ID, Upgrade: true, Kind: u.Software, Started: u.Started}}
+		return api.Job{Past: store.Past{ID: u.ID, Upgrade: true, Kind: u.Software, Started: u.Started}}
 	}
-	return web.Job{}
+	return api.Job{}
 }
 
 func (f Facts) isBusy() bool { return f.Rollout.Active || f.activeJob().ID != "" }
@@ -211,7 +212,7 @@ func (f Facts) isCompared() bool {
 }
 
 // rollouts returns those that the cluster is known to need.
-func (f Facts) rollouts() []web.Rollout {
+func (f Facts) rollouts() []api.Rollout {
 	if !f.isCompared() {
 		return nil
 	}
@@ -223,8 +224,8 @@ func (f Facts) unknown() string {
 	switch h := f.Health; {
 	case h.Status == "":
 		return "no daemon has probed a member of it"
-	case h.Status != web.ClusterHealthy:
-		i := slices.IndexFunc(h.Findings, func(f web.HealthIssue) bool { return f.Status == web.ClusterUnknown })
+	case h.Status != api.ClusterHealthy:
+		i := slices.IndexFunc(h.Findings, func(f api.HealthIssue) bool { return f.Status == api.ClusterUnknown })
 		if i < 0 {
 			return "it has not been probed since its last job"
 		}
@@ -244,7 +245,7 @@ func (f Facts) unknown() string {
 	return ""
 }
 
-func describeIssue(f web.HealthIssue) string { return cmp.Or(prefixed(f.Node, f.Text), f.Code) }
+func describeIssue(f api.HealthIssue) string { return cmp.Or(prefixed(f.Node, f.Text), f.Code) }
 
 func prefixed(prefix, text string) string {
 	if prefix == "" || text == "" {

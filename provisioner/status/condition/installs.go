@@ -9,30 +9,30 @@ import (
 	"github.com/talos-provision/provision/bmc/bmcreport"
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/wording"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/causes"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/diagnosis"
 	"github.com/talos-provision/provision/provisioner/status/probe"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file has the installations that have failed, which a plain retry would only repeat.
 
 // passingCauses end by themselves, or have a cause of their own in the diagnosis.
-var passingCauses = []install.Cause{"", install.CauseHeld, install.CauseTooManyFailures, install.CauseStaleEtcd}
+var passingCauses = []api.Cause{"", api.CauseHeld, api.CauseTooManyFailures, api.CauseStaleEtcd}
 
 // findFailure returns the record of a node whose last installation has given it up, or the zero value.
 func (f Facts) findFailure(node string) store.Node {
 	return first(f.Failures, func(n store.Node) bool {
-		return n.Name == node && !slices.Contains(passingCauses, install.Cause(n.Cause))
+		return n.Name == node && !slices.Contains(passingCauses, api.Cause(n.Cause))
 	})
 }
 
 // explainFailure puts the stored remedy before the step that retries the nodes of a blocker, if one of them has failed.
-func (f Facts) explainFailure(b web.Blocker) web.Blocker {
+func (f Facts) explainFailure(b api.Blocker) api.Blocker {
 	failed := slices.DeleteFunc(slices.Clone(b.Nodes), func(name string) bool {
 		return f.findFailure(name).Name == "" || f.isExplained(name) || f.isOutdated(name)
 	})
@@ -43,7 +43,7 @@ func (f Facts) explainFailure(b web.Blocker) web.Blocker {
 	n := f.findFailure(failed[0])
 	failed = slices.DeleteFunc(failed, func(name string) bool { return f.findFailure(name).Cause != n.Cause })
 
-	b.Cause = diagnosis.InstallFailed
+	b.Cause = causes.InstallFailed
 	b.Summary = "the installation of " + wording.FoldNames(failed) + " is unfinished: " + n.Cause
 	b.Detail = cmp.Or(n.Error, n.Message)
 	if n.InFirmware { // no probe asks the BMC of a node that is no member
@@ -67,9 +67,9 @@ func (f Facts) isOutdated(node string) bool {
 	}
 
 	if !n.InFirmware {
-		wasUnready := install.Cause(n.Cause) == install.CauseNotReady || install.Cause(n.Cause) == install.CauseBootstrap
+		wasUnready := api.Cause(n.Cause) == api.CauseNotReady || api.Cause(n.Cause) == api.CauseBootstrap
 
-		wasSilent := install.Cause(n.Cause) == install.CauseNotInstalled && !n.Reinstall // otherwise the old system may be the healthy one
+		wasSilent := api.Cause(n.Cause) == api.CauseNotInstalled && !n.Reinstall // otherwise the old system may be the healthy one
 
 		return (wasUnready || wasSilent) && h.Status == lifecycle.Healthy
 	}
@@ -81,8 +81,8 @@ func (f Facts) isOutdated(node string) bool {
 
 // offerOtherVersion is for a version that the running nodes have not proven yet.
 func (f Facts) offerOtherVersion(failed []string) []advice.Step {
-	r := first(f.rollouts(), func(r web.Rollout) bool { return kinds.Of(r.Kind).Version == kinds.TalosVersion })
-	othersLackIt := slices.ContainsFunc(r.Nodes, func(n web.RolloutNode) bool { return !slices.Contains(failed, n.Node) })
+	r := first(f.rollouts(), func(r api.Rollout) bool { return kinds.Of(r.Kind).Version == kinds.TalosVersion })
+	othersLackIt := slices.ContainsFunc(r.Nodes, func(n api.RolloutNode) bool { return !slices.Contains(failed, n.Node) })
 
 	if r.Target == "" || !othersLackIt {
 		return nil
@@ -94,7 +94,7 @@ func (f Facts) offerOtherVersion(failed []string) []advice.Step {
 }
 
 // hasNeverWorked reports whether a node has got a config from an installation that has failed since, or has ended before etcd began.
-func (f Facts) hasNeverWorked(n web.NodeStatus) bool {
+func (f Facts) hasNeverWorked(n api.NodeStatus) bool {
 	isFailingAndOn := n.Health.Status.Failing() && n.Health.Power != string(bmc.Off)
 
 	return isFailingAndOn && n.Health.Machine.NeverReady && (f.findFailure(n.Node).Name != "" || f.awaitsBootstrap())
@@ -102,20 +102,20 @@ func (f Facts) hasNeverWorked(n web.NodeStatus) bool {
 
 // isHeldAsInstalled reports whether an installation has refused to boot a node again, so that it cannot bring that further.
 func (f Facts) isHeldAsInstalled(node string) bool {
-	return install.Cause(f.findFailure(node).Cause) == install.CauseConfigured && !f.isBusy()
+	return api.Cause(f.findFailure(node).Cause) == api.CauseConfigured && !f.isBusy()
 }
 
 func (f Facts) awaitsBootstrap() bool {
-	hasServed := func(n web.NodeStatus) bool {
+	hasServed := func(n api.NodeStatus) bool {
 		return n.Health.Member && n.Health.Machine.ControlPlane && !n.Health.Machine.NeverReady
 	}
 
-	return f.Health.Quorum == diagnosis.QuorumLost && !slices.ContainsFunc(f.Nodes, hasServed)
+	return f.Health.Quorum == api.QuorumLost && !slices.ContainsFunc(f.Nodes, hasServed)
 }
 
 // failedInstallations returns those that are no open jobs: that of a daemon, and one that has ended at an earlier stage.
-func failedInstallations(f Facts) []web.Blocker {
-	b := web.Blocker{Reason: record.KindInstall}
+func failedInstallations(f Facts) []api.Blocker {
+	b := api.Blocker{Reason: record.KindInstall}
 
 	for _, n := range f.Nodes {
 		if n.Health.Member && f.hasNeverWorked(n) && !f.isExplained(n.Node) && !f.isInOpenJob(n.Node) {
@@ -128,22 +128,22 @@ func failedInstallations(f Facts) []web.Blocker {
 		return nil
 	}
 
-	b.Cause = diagnosis.NotInstalled
+	b.Cause = causes.NotInstalled
 	b.Summary = wording.FoldNames(b.Nodes) + ": installed, but never Ready"
 	b.Step = advice.Install.Of(f.Cluster, b.Nodes...).Run()
 
-	return []web.Blocker{f.explainFailure(b)}
+	return []api.Blocker{f.explainFailure(b)}
 }
 
 func (f Facts) isFailedInstallation(node string) bool {
-	return slices.ContainsFunc(failedInstallations(f), func(b web.Blocker) bool { return slices.Contains(b.Nodes, node) })
+	return slices.ContainsFunc(failedInstallations(f), func(b api.Blocker) bool { return slices.Contains(b.Nodes, node) })
 }
 
 // IsOvercome reports whether the failure of a node's last installation has nothing to say any more, because the node is healthy,
 // and no job is left for it.
-func IsOvercome(n store.Node, h web.NodeHealth, c web.Condition) bool {
-	isProbed := n.Cause != "" && install.Cause(n.Cause) != install.CauseWorkloads // no probe looks at those
-	isLeft := slices.ContainsFunc(c.Blockers, func(b web.Blocker) bool { return slices.Contains(b.Nodes, n.Name) })
+func IsOvercome(n store.Node, h api.NodeHealth, c api.Condition) bool {
+	isProbed := n.Cause != "" && api.Cause(n.Cause) != api.CauseWorkloads // no probe looks at those
+	isLeft := slices.ContainsFunc(c.Blockers, func(b api.Blocker) bool { return slices.Contains(b.Nodes, n.Name) })
 
 	return isProbed && !isLeft && h.Status == lifecycle.Healthy && h.Checked.After(n.Since)
 }

@@ -7,27 +7,27 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file has the blockers that jobs leave behind.
 
-func title(u web.UpgradeInfo) string {
+func title(u api.UpgradeInfo) string {
 	text := kinds.Fill(kinds.Of(u.Software).Title, " of {cluster}", "", " from {cluster}", "", "{to}", u.Target)
 	return strings.TrimSpace(text)
 }
 
 const identityHint = "add --identity FILE if the snapshot is encrypted to a key of your own"
 
-func unfinishedRestore(f Facts) (found []web.Blocker) {
+func unfinishedRestore(f Facts) (found []api.Blocker) {
 	for _, r := range f.Restores.Unfinished {
 		if r.Cluster == f.Cluster && !r.Active {
-			found = append(found, f.offerGivingUp(web.Blocker{
+			found = append(found, f.offerGivingUp(api.Blocker{
 				Summary: "the etcd restore " + r.ID + " is unfinished, and blocks rollouts and backups", Run: r.ID, Since: f.findJob(r.ID).Finished,
 				Step: advice.Restore.Of(f.Cluster).Run().Noting(identityHint),
 			}))
@@ -40,19 +40,19 @@ func unfinishedRestore(f Facts) (found []web.Blocker) {
 }
 
 // failedNodes returns those of a rollout that is stopped, or whose failure has suspended the cluster.
-func (f Facts) failedNodes() []web.UpgradeNode {
-	suspends := slices.ContainsFunc(f.Suspensions, func(s web.Suspension) bool {
+func (f Facts) failedNodes() []api.UpgradeNode {
+	suspends := slices.ContainsFunc(f.Suspensions, func(s api.Suspension) bool {
 		return s.Cause == store.SuspendedByFailure && !s.Since.Before(f.Rollout.Started)
 	})
 	if f.Rollout.Active || !f.Rollout.IsStopped() && !suspends {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(f.Rollout.Nodes), func(n web.UpgradeNode) bool { return n.State != string(lifecycle.Failed) })
+	return slices.DeleteFunc(slices.Clone(f.Rollout.Nodes), func(n api.UpgradeNode) bool { return n.State != string(lifecycle.Failed) })
 }
 
-func failedRollout(f Facts) (found []web.Blocker) {
+func failedRollout(f Facts) (found []api.Blocker) {
 	for _, n := range f.failedNodes() {
-		if i := slices.IndexFunc(found, func(b web.Blocker) bool { return b.Reason == n.Message }); i >= 0 {
+		if i := slices.IndexFunc(found, func(b api.Blocker) bool { return b.Reason == n.Message }); i >= 0 {
 			found[i].Nodes = append(found[i].Nodes, n.Node)
 			continue
 		}
@@ -72,8 +72,8 @@ var absences = []rollout.Verdict{
 }
 
 // describeFailure only keeps the stored hint while the facts of today say nothing else.
-func (f Facts) describeFailure(n web.UpgradeNode) web.Blocker {
-	b := web.Blocker{
+func (f Facts) describeFailure(n api.UpgradeNode) api.Blocker {
+	b := api.Blocker{
 		Reason: n.Message, Nodes: []string{n.Node}, Run: f.Rollout.ID, Since: n.Since, Step: f.continueRollout(),
 		Summary: prefixed("the "+f.rolloutTitle()+" failed on "+n.Node, n.Message), Detail: n.Error,
 	}
@@ -102,7 +102,7 @@ func (f Facts) describeFailure(n web.UpgradeNode) web.Blocker {
 }
 
 func (f Facts) isRolloutAbandoned() bool {
-	isByAbandon := func(s web.Suspension) bool { return s.Cause == store.SuspendedByAbandon }
+	isByAbandon := func(s api.Suspension) bool { return s.Cause == store.SuspendedByAbandon }
 
 	return !f.Rollout.Finished.IsZero() && slices.ContainsFunc(f.Suspensions, isByAbandon)
 }
@@ -111,7 +111,7 @@ const withdrawnHint = "the inventory no longer asks for that change, so resume e
 
 // findBadCommits returns the range of commits with a config that has made a node unhealthy, or "". To resume would only
 // repeat that.
-func (f Facts) findBadCommits(n web.UpgradeNode) string {
+func (f Facts) findBadCommits(n api.UpgradeNode) string {
 	started, u := f.Record.Started, f.Rollout
 	if started == nil || started.Run != u.ID || !kinds.Of(u.Software).Configures || u.Withdrawn || f.Rotation != nil {
 		return ""
@@ -136,7 +136,7 @@ func (f Facts) resume() advice.Step { return advice.Resume.Of(f.Cluster).Run() }
 
 // offerWithdrawal offers a commit as the other way out, if one would end the suspension of a cause.
 func (f Facts) offerWithdrawal(cause string) []advice.Step {
-	if !slices.ContainsFunc(f.Suspensions, func(s web.Suspension) bool { return s.Cause == cause && s.Kind != "" }) {
+	if !slices.ContainsFunc(f.Suspensions, func(s api.Suspension) bool { return s.Cause == cause && s.Kind != "" }) {
 		return nil
 	}
 	if f.currentPass() != "" { // reverting the commit would delete secrets that nodes have already
@@ -148,15 +148,15 @@ func (f Facts) offerWithdrawal(cause string) []advice.Step {
 	return []advice.Step{advice.ByHand("revert the change in the inventory").If("to end it instead")}
 }
 
-func stoppedRollout(f Facts) []web.Blocker {
+func stoppedRollout(f Facts) []api.Blocker {
 	if !f.Rollout.IsStopped() || len(f.failedNodes()) > 0 {
 		return nil
 	}
-	b := web.Blocker{
+	b := api.Blocker{
 		Summary: "the " + f.rolloutTitle() + " is unfinished", Detail: f.Rollout.Stopped, Run: f.Rollout.ID, Since: f.findJob(f.Rollout.ID).Finished,
 		Step: f.continueRollout(), Instead: f.offerWithdrawal(store.SuspendedByStop),
 	}
-	if i := slices.IndexFunc(f.Suspensions, func(s web.Suspension) bool { return s.Cause == store.SuspendedByStop }); i >= 0 {
+	if i := slices.IndexFunc(f.Suspensions, func(s api.Suspension) bool { return s.Cause == store.SuspendedByStop }); i >= 0 {
 		b.Summary = "the " + f.rolloutTitle() + " was stopped by " + cmp.Or(f.Suspensions[i].By, "an operator")
 		b.Detail = ""
 		b.Since = f.Suspensions[i].Since
@@ -166,14 +166,14 @@ func stoppedRollout(f Facts) []web.Blocker {
 		b.Detail = ""
 		b.Step.Text = f.CleanupError
 		b.Instead = nil
-		return []web.Blocker{b}
+		return []api.Blocker{b}
 	}
 	for _, n := range f.Rollout.Nodes {
 		// The probes only report such a node once it has had the time to boot.
 		isInDoubt := n.Fallback != "" && !f.isExplained(n.Node) && f.findHealth(n.Node).Status != lifecycle.Healthy
 
 		switch {
-		case n.Recovers && n.State != string(rollout.Upgraded):
+		case n.Recovers && n.State != string(lifecycle.Upgraded):
 			b.Summary = "the recovery of " + n.Node + " is unfinished"
 			b.Evidence = append(b.Evidence, "Until it has ended, its disk may still boot the Talos that has failed.")
 		case isInDoubt:
@@ -186,16 +186,16 @@ func stoppedRollout(f Facts) []web.Blocker {
 		b.Step.Text = withdrawnHint
 		b.Instead = nil
 	}
-	return []web.Blocker{f.endNeedlessRecovery(f.offerGivingUp(b))}
+	return []api.Blocker{f.endNeedlessRecovery(f.offerGivingUp(b))}
 }
 
 // endNeedlessRecovery is for a node that has booted its upgrade after all. The recovery would refuse it.
-func (f Facts) endNeedlessRecovery(b web.Blocker) web.Blocker {
+func (f Facts) endNeedlessRecovery(b api.Blocker) api.Blocker {
 	for _, n := range f.Rollout.Nodes {
 		runs := f.findHealth(n.Node).TalosVersion
 		isBack := runs != "" && runs != n.Target && f.findHealth(n.Node).Checked.After(n.Since)
 
-		if n.Recovers && n.State != string(rollout.Upgraded) && isBack {
+		if n.Recovers && n.State != string(lifecycle.Upgraded) && isBack {
 			b.Detail = ""
 			b.Evidence = []string{n.Node + " has booted Talos " + runs + " after all, and needs no recovery."}
 			b.Step = advice.Resume.Of(f.Cluster).With("--abandon", b.Run).Run()
@@ -207,7 +207,7 @@ func (f Facts) endNeedlessRecovery(b web.Blocker) web.Blocker {
 }
 
 // suspensions leaves out those that the blocker of a rollout describes.
-func suspensions(f Facts) (found []web.Blocker) {
+func suspensions(f Facts) (found []api.Blocker) {
 	described := map[string]bool{store.SuspendedByFailure: len(f.failedNodes()) > 0, store.SuspendedByStop: len(stoppedRollout(f)) > 0}
 	for _, s := range f.Suspensions {
 		if s.Cluster = f.Cluster; !described[s.Cause] {
@@ -218,13 +218,13 @@ func suspensions(f Facts) (found []web.Blocker) {
 }
 
 // describeSuspension gives no command for one that keeps a recovered node from the upgrade that has lost it. Its blocker names those nodes.
-func (f Facts) describeSuspension(s web.Suspension) web.Blocker {
+func (f Facts) describeSuspension(s api.Suspension) api.Blocker {
 	b := s.Blocker()
 	if s.Restoring || s.Kind == "" || kinds.Of(s.Kind).Version != kinds.TalosVersion {
 		return b
 	}
 	for _, n := range f.Rollout.Nodes {
-		if n.Recovers && n.State == string(rollout.Upgraded) {
+		if n.Recovers && n.State == string(lifecycle.Upgraded) {
 			b.Nodes = append(b.Nodes, n.Node)
 		}
 	}

@@ -6,15 +6,16 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/causes"
 	"github.com/talos-provision/provision/provisioner/status/diagnosis"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file arranges the blockers for people, so that the terminal and the dashboard show the same parts.
 
 // Section is one blocker.
 type Section struct {
-	web.Blocker
+	api.Blocker
 
 	// Title is the cause in one line, and Facts support it.
 	Title string
@@ -46,7 +47,7 @@ func (e Entry) IsAlternative() bool {
 }
 
 // Arrange returns a section for each blocker. Only the first has a next step, and no command is repeated.
-func Arrange(c web.Condition) []Section {
+func Arrange(c api.Condition) []Section {
 	sections := make([]Section, 0, len(c.Blockers))
 	isShown := map[string]bool{}
 
@@ -57,7 +58,7 @@ func Arrange(c web.Condition) []Section {
 		}
 
 		s := arrangeBlocker(b, label)
-		if i == 0 && c.Unprobed && b.Cause != diagnosis.InventoryRejected {
+		if i == 0 && c.Unprobed && b.Cause != causes.InventoryRejected {
 			s.referToHealth(c.Cluster)
 		}
 
@@ -74,14 +75,14 @@ func Arrange(c web.Condition) []Section {
 	return sections
 }
 
-func arrangeBlocker(b web.Blocker, label string) Section {
+func arrangeBlocker(b api.Blocker, label string) Section {
 	s := Section{Blocker: b, Title: cmp.Or(b.Summary, b.Message), Facts: b.Evidence, Raw: b.Detail}
-	if len(s.Facts) == 0 && b.Detail != "" || b.Cause == diagnosis.RolloutFailed && b.Detail != "" {
+	if len(s.Facts) == 0 && b.Detail != "" || b.Cause == causes.RolloutFailed && b.Detail != "" {
 		s.Facts = append([]string{b.Detail}, b.Evidence...)
 		s.Raw = ""
 	}
 
-	describesOne := b.Cause == diagnosis.HealthRule || b.Cause == diagnosis.RolloutFailed
+	describesOne := b.Cause == causes.HealthRule || b.Cause == causes.RolloutFailed
 	if describesOne && len(b.Nodes) > 1 {
 		s.Title += " (likewise " + wording.FoldNames(b.Nodes[1:]) + ")"
 	}
@@ -119,10 +120,10 @@ func (s *Section) referToHealth(cluster string) {
 }
 
 // FindCause returns the blocker that says why the machine of a node does not work. Stored advice is outdated beside it.
-func FindCause(c web.Condition, node string) (_ web.Blocker, found bool) {
-	i := slices.IndexFunc(c.Blockers, func(b web.Blocker) bool { return b.Cause.IsOfMachines() && slices.Contains(b.Nodes, node) })
+func FindCause(c api.Condition, node string) (_ api.Blocker, found bool) {
+	i := slices.IndexFunc(c.Blockers, func(b api.Blocker) bool { return b.Cause.IsOfMachines() && slices.Contains(b.Nodes, node) })
 	if i < 0 {
-		return web.Blocker{}, false
+		return api.Blocker{}, false
 	}
 
 	return c.Blockers[i], true
@@ -130,18 +131,18 @@ func FindCause(c web.Condition, node string) (_ web.Blocker, found bool) {
 
 // ExplainsHealth reports whether a condition has the remedies for the unhealthy nodes, so that their own hints would only repeat
 // or contradict it.
-func ExplainsHealth(c web.Condition) bool {
-	return slices.ContainsFunc(c.Blockers, func(b web.Blocker) bool {
+func ExplainsHealth(c api.Condition) bool {
+	return slices.ContainsFunc(c.Blockers, func(b api.Blocker) bool {
 		return b.Cause.IsOfMachines() || slices.Contains(causesOfHealth, b.Cause)
 	})
 }
 
-var causesOfHealth = []diagnosis.Cause{
-	diagnosis.HealthRule, diagnosis.RestoreUnfinished, diagnosis.JobUnfinished, diagnosis.InstallFailed, diagnosis.NotInstalled,
-	diagnosis.NeverSeen,
+var causesOfHealth = []causes.Cause{
+	causes.HealthRule, causes.RestoreUnfinished, causes.JobUnfinished, causes.InstallFailed, causes.NotInstalled,
+	causes.NeverSeen,
 }
 
 // WriteHint returns all steps of a blocker as one text.
-func WriteHint(b web.Blocker) string {
+func WriteHint(b api.Blocker) string {
 	return diagnosis.Diagnosis{Next: b.Step, Instead: b.Instead}.Hint()
 }

@@ -7,14 +7,17 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/causes"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/diagnosis"
 	"github.com/talos-provision/provision/provisioner/status/probe"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file joins the probes with the holds and the open jobs, for the diagnosis of the machines.
@@ -23,7 +26,7 @@ func (f Facts) describeMachines() diagnosis.Facts {
 	facts := diagnosis.Facts{Cluster: f.Cluster, Quorum: f.Health.Quorum, Waiting: f.nameWaitingJob()}
 	facts.NeedsBackupKey = f.NeedsBackupKey
 	facts.HadEtcd = !f.Record.EtcdSince.IsZero()
-	facts.Restoring = slices.ContainsFunc(f.Restores.Unfinished, func(r web.UnfinishedRestore) bool { return r.Cluster == f.Cluster })
+	facts.Restoring = slices.ContainsFunc(f.Restores.Unfinished, func(r api.UnfinishedRestore) bool { return r.Cluster == f.Cluster })
 	jobs := f.findJobsOfNodes()
 
 	for _, status := range f.listMachines() {
@@ -58,8 +61,8 @@ func (f Facts) describeMachines() diagnosis.Facts {
 }
 
 // listMachines returns the members, and the nodes of which only the state has something to say.
-func (f Facts) listMachines() []web.NodeStatus {
-	var all []web.NodeStatus
+func (f Facts) listMachines() []api.NodeStatus {
+	var all []api.NodeStatus
 
 	isListed := map[string]bool{}
 	for _, n := range f.Nodes {
@@ -72,7 +75,7 @@ func (f Facts) listMachines() []web.NodeStatus {
 	add := func(name string) {
 		if !isListed[name] {
 			isListed[name] = true
-			all = append(all, web.NodeStatus{Node: name})
+			all = append(all, api.NodeStatus{Node: name})
 		}
 	}
 
@@ -89,7 +92,7 @@ func (f Facts) listMachines() []web.NodeStatus {
 }
 
 // findHold believes the state, because the probe may be older than a release. Only the probe follows a renamed node.
-func (f Facts) findHold(node string, h web.NodeHealth) *store.Hold {
+func (f Facts) findHold(node string, h api.NodeHealth) *store.Hold {
 	i := slices.IndexFunc(f.Holds, func(hold store.Hold) bool { return hold.Node == node })
 	if i < 0 && h.Held {
 		i = slices.IndexFunc(f.Holds, func(hold store.Hold) bool { return f.findHealth(hold.Node).Status == "" })
@@ -112,7 +115,7 @@ func (f Facts) nameWaitingJob() string {
 		return kinds.NameJob(j.Kind, j.Run, j.Nodes)
 	case len(f.rollouts()) > 0:
 		r := f.rollouts()[0]
-		return "the " + title(web.UpgradeInfo{Software: r.Kind, Target: r.Target})
+		return "the " + title(api.UpgradeInfo{Software: r.Kind, Target: r.Target})
 	}
 
 	return ""
@@ -123,7 +126,7 @@ func (f Facts) findJobsOfNodes() map[string]diagnosis.Job {
 
 	if f.Rollout.IsStopped() {
 		for _, n := range slices.Concat(f.Rollout.Nodes, f.Rollout.Progress.Waiting) {
-			isLeft := n.State != string(rollout.Upgraded)
+			isLeft := n.State != string(lifecycle.Upgraded)
 			if f.isInTurn(n.Node) || isLeft && n.Role == rollout.ControlPlane { // a worker that waits is only left out
 				jobs[n.Node] = diagnosis.Needs
 			}
@@ -160,24 +163,24 @@ func (f Facts) judgeOwnership(j record.OpenJob, node string) diagnosis.Job {
 }
 
 // isInFirmware reports whether the BMC shows a POST or an update, which no installation gets a machine past.
-func isInFirmware(h web.NodeHealth) bool {
+func isInFirmware(h api.NodeHealth) bool {
 	return h.Machine.Report != nil && h.Machine.Report.IsBeforeBoot()
 }
 
 // isInTurn reports whether the newest rollout has begun to change a node, and has not finished it.
 func (f Facts) isInTurn(node string) bool {
-	return slices.ContainsFunc(f.Rollout.Nodes, func(n web.UpgradeNode) bool {
-		return n.Node == node && !slices.Contains([]rollout.State{rollout.Pending, rollout.Held, rollout.Upgraded}, rollout.State(n.State))
+	return slices.ContainsFunc(f.Rollout.Nodes, func(n api.UpgradeNode) bool {
+		return n.Node == node && !slices.Contains([]lifecycle.State{lifecycle.Pending, lifecycle.Held, lifecycle.Upgraded}, lifecycle.State(n.State))
 	})
 }
 
-func (f Facts) findHealth(node string) web.NodeHealth {
-	return first(f.Nodes, func(n web.NodeStatus) bool { return n.Node == node }).Health
+func (f Facts) findHealth(node string) api.NodeHealth {
+	return first(f.Nodes, func(n api.NodeStatus) bool { return n.Node == node }).Health
 }
 
 // findMachines returns a finder for some causes of the diagnosis.
-func findMachines(isWanted func(diagnosis.Cause) bool) func(Facts) []web.Blocker {
-	return func(f Facts) (found []web.Blocker) {
+func findMachines(isWanted func(causes.Cause) bool) func(Facts) []api.Blocker {
+	return func(f Facts) (found []api.Blocker) {
 		for _, d := range f.machines {
 			if isWanted(d.Cause) {
 				found = append(found, f.describeDiagnosis(d))
@@ -188,33 +191,33 @@ func findMachines(isWanted func(diagnosis.Cause) bool) func(Facts) []web.Blocker
 	}
 }
 
-func (f Facts) describeDiagnosis(d diagnosis.Diagnosis) web.Blocker {
-	b := web.Blocker{
+func (f Facts) describeDiagnosis(d diagnosis.Diagnosis) api.Blocker {
+	b := api.Blocker{
 		Cause: d.Cause, Nodes: d.Nodes, Summary: d.Summary, Evidence: d.Evidence, Detail: d.Detail,
 		Since: d.Since, Seen: d.Seen, Step: d.Next, Instead: d.Instead,
 	}
 
 	switch {
-	case d.Cause == diagnosis.StaleEtcd:
-		b.Code = web.BlockerStaleEtcd
+	case d.Cause == causes.StaleEtcd:
+		b.Code = api.BlockerStaleEtcd
 	case d.Cause.IsUrgent():
-		b.Reason = first(f.Health.Findings, func(issue web.HealthIssue) bool { return issue.Node == d.Nodes[0] }).Code
+		b.Reason = first(f.Health.Findings, func(issue api.HealthIssue) bool { return issue.Node == d.Nodes[0] }).Code
 	default:
-		b.Reason = string(rollout.CodeHeld)
+		b.Reason = string(finding.CodeHeld)
 	}
 
 	return b
 }
 
-func isHoldOfJob(c diagnosis.Cause) bool { return c == diagnosis.HoldBlocksJob }
+func isHoldOfJob(c causes.Cause) bool { return c == causes.HoldBlocksJob }
 
 // repairs returns the held nodes that do not work. They do not hide a job that goes on without them.
-func repairs(f Facts) []web.Blocker {
+func repairs(f Facts) []api.Blocker {
 	if running, _ := f.running(); running != "" {
 		return nil
 	}
 
-	return findMachines(func(c diagnosis.Cause) bool { return c == diagnosis.OnHold })(f)
+	return findMachines(func(c causes.Cause) bool { return c == causes.OnHold })(f)
 }
 
 // isExplained reports whether the diagnosis has a cause for a node.
@@ -226,7 +229,7 @@ func (f Facts) isExplained(node string) bool {
 var (
 	symptomsOfMember = []string{
 		string(verdict.EtcdMembers), string(verdict.EtcdUnreachable), string(verdict.EtcdNoLeader), string(verdict.EtcdLeaders),
-		string(rollout.CodeQuorum), string(rollout.CodeControlPlaneLeftOut),
+		string(finding.CodeQuorum), string(finding.CodeControlPlaneLeftOut),
 	}
 	symptomsOfQuorum = []string{string(verdict.NotRunning), string(verdict.NotReady), string(verdict.NotRegistered), string(verdict.APIDown)}
 )
@@ -242,7 +245,7 @@ func (f Facts) isSymptom(code string, nodes ...string) bool {
 		return slices.ContainsFunc(d.Nodes, f.isMissingControlPlane)
 	})
 
-	if lacksMember && f.Health.Quorum == diagnosis.QuorumLost {
+	if lacksMember && f.Health.Quorum == api.QuorumLost {
 		return strings.HasPrefix(code, "etcd-") || slices.Contains(symptomsOfQuorum, code) || slices.Contains(symptomsOfMember, code)
 	}
 
@@ -250,25 +253,25 @@ func (f Facts) isSymptom(code string, nodes ...string) bool {
 }
 
 // listUnexplained returns the findings that make the cluster unhealthy, and that neither the diagnosis nor a job accounts for.
-func (f Facts) listUnexplained() []web.HealthIssue {
+func (f Facts) listUnexplained() []api.HealthIssue {
 	isLeftToJob := map[string]bool{}
 	for _, n := range f.machineFacts.Nodes {
 		isRestored := n.ControlPlane && f.machineFacts.Restoring
 		isLeftToJob[n.Name] = (n.Job == diagnosis.Owns || isRestored) && (n.NeverReady || n.Reach != diagnosis.Unhealthy)
 	}
 
-	return slices.DeleteFunc(slices.Clone(f.Health.Findings), func(issue web.HealthIssue) bool {
+	return slices.DeleteFunc(slices.Clone(f.Health.Findings), func(issue api.HealthIssue) bool {
 		if issue.Node == "" && f.awaitsBootstrap() {
 			return true
 		}
 
-		return issue.Status != web.ClusterUnhealthy || isLeftToJob[issue.Node] || f.isChangedSinceProbe(issue.Node) || f.isSymptom(issue.Code, issue.Node)
+		return issue.Status != api.ClusterUnhealthy || isLeftToJob[issue.Node] || f.isChangedSinceProbe(issue.Node) || f.isSymptom(issue.Code, issue.Node)
 	})
 }
 
 // unseenCluster is for a command without a state, which cannot tell a new cluster from one that is off. The power-on comes
 // first, because it loses nothing. A daemon keeps probing instead.
-func unseenCluster(f Facts) []web.Blocker {
+func unseenCluster(f Facts) []api.Blocker {
 	var names []string
 	for _, n := range f.Nodes {
 		if probe.IsNeverSeen(n.Health) && n.Health.Machine.BMC != "" {
@@ -281,7 +284,7 @@ func unseenCluster(f Facts) []web.Blocker {
 		return nil
 	}
 
-	return []web.Blocker{{
+	return []api.Blocker{{
 		Nodes: names, Summary: "no node responds, and the state does not know whether they are installed",
 		Step:    advice.PowerOn.Of(f.Cluster, names...).Run().Noting("if this cluster has run before, its servers may be off"),
 		Instead: []advice.Step{advice.Plan.Of(f.Cluster).Run().As(advice.StepInspect).If("if it is not installed yet")},

@@ -8,12 +8,13 @@ import (
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/status/diagnosis"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file has the blockers that the daemon observes: in its source, in the cluster and in the backup storage.
@@ -22,12 +23,12 @@ import (
 var revertible = []source.Reason{source.Invalid, source.Emptied, source.TooLarge, source.Unsafe}
 
 // isRevertible is false if the daemon only lacks a key. A revert could then take secrets away that nodes have already.
-func isRevertible(r web.Refusal) bool {
+func isRevertible(r api.Refusal) bool {
 	lacksKey := slices.ContainsFunc(r.Findings, func(f inventory.Finding) bool { return f.Rule == inventory.RuleConfigSecret })
 	return slices.Contains(revertible, source.Reason(r.Reason)) && !lacksKey
 }
 
-func rejectedInventory(f Facts) []web.Blocker {
+func rejectedInventory(f Facts) []api.Blocker {
 	r := f.Inventory.Refused
 	if r == nil || r.Reason == string(source.Unreachable) {
 		return nil
@@ -37,7 +38,7 @@ func rejectedInventory(f Facts) []web.Blocker {
 		cause = prefixed(r.Findings[i].File, r.Findings[i].Message)
 		fix = cmp.Or(r.Findings[i].Hint, "fix the file")
 	}
-	b := web.Blocker{Reason: r.Reason, Summary: "the latest inventory is not used", Detail: cause, Since: r.Time}
+	b := api.Blocker{Reason: r.Reason, Summary: "the latest inventory is not used", Detail: cause, Since: r.Time}
 	b.Step = advice.Reload.Of(f.Cluster).Run().After(fix)
 	if inUse := f.Inventory.Commit; inUse != nil && r.Generation != "" && isRevertible(*r) {
 		from, to := inUse.Hash[:min(len(inUse.Hash), 12)], r.Generation[:min(len(r.Generation), 12)]
@@ -45,11 +46,11 @@ func rejectedInventory(f Facts) []web.Blocker {
 		b.Step = revertCommits(from + ".." + to)
 		b.Instead = []advice.Step{advice.ByHand(fix + "; push the correction").If("to keep the change")}
 	}
-	return []web.Blocker{b}
+	return []api.Blocker{b}
 }
 
 // unreachableSource does not come first, because every command still works with the commit in use.
-func unreachableSource(f Facts) []web.Blocker {
+func unreachableSource(f Facts) []api.Blocker {
 	r := f.Inventory.Refused
 	if r == nil || r.Reason != string(source.Unreachable) {
 		return nil
@@ -57,15 +58,15 @@ func unreachableSource(f Facts) []web.Blocker {
 
 	step := advice.Reload.Of(f.Cluster).Run().After("check the git server, and the daemon's access to it")
 
-	return []web.Blocker{{Reason: r.Reason, Summary: "the daemon cannot fetch the inventory", Detail: r.Error, Since: r.Time, Step: step}}
+	return []api.Blocker{{Reason: r.Reason, Summary: "the daemon cannot fetch the inventory", Detail: r.Error, Since: r.Time, Step: step}}
 }
 
 // unhealthy returns the findings of the verdict that no other cause explains, by their code and subject.
-func unhealthy(f Facts) (found []web.Blocker) {
+func unhealthy(f Facts) (found []api.Blocker) {
 	indexes := map[[2]string]int{}
 
 	for _, issue := range f.listUnexplained() {
-		b := web.Blocker{Reason: issue.Code, Summary: describeIssue(issue), Since: f.findHealth(issue.Node).Since}
+		b := api.Blocker{Reason: issue.Code, Summary: describeIssue(issue), Since: f.findHealth(issue.Node).Since}
 		b.Step = advice.Health.Of(f.Cluster).Run().After(cmp.Or(issue.Hint, "wait, or check the node"))
 
 		if issue.Code == string(verdict.EtcdAlarm) && issue.Subject == "NOSPACE" {
@@ -92,11 +93,11 @@ func unhealthy(f Facts) (found []web.Blocker) {
 }
 
 // unhealthyBesideJobs puts the findings before the open jobs, unless one of those may be their cause.
-func unhealthyBesideJobs(f Facts) []web.Blocker {
+func unhealthyBesideJobs(f Facts) []api.Blocker {
 	isStopped := f.Rollout.IsStopped() || len(f.failedNodes()) > 0
 	changesConfig := isStopped && kinds.Of(f.Rollout.Software).Configures
 	changesMembers := slices.ContainsFunc(f.Record.Open, func(j record.OpenJob) bool { return !j.IsRollout() && !f.canWait(j) })
-	isInTurn := slices.ContainsFunc(f.listUnexplained(), func(issue web.HealthIssue) bool { return isStopped && f.isInTurn(issue.Node) })
+	isInTurn := slices.ContainsFunc(f.listUnexplained(), func(issue api.HealthIssue) bool { return isStopped && f.isInTurn(issue.Node) })
 
 	switch {
 	case changesConfig, isInTurn:
@@ -110,12 +111,12 @@ func unhealthyBesideJobs(f Facts) []web.Blocker {
 
 // findCrashesBesideJobs returns the static pods that fail on the nodes of no job. While etcd has its quorum, a job that changes
 // the members is not their cause, and cannot end without them.
-func (f Facts) findCrashesBesideJobs() []web.Blocker {
-	if f.Health.Quorum != diagnosis.QuorumHeld || f.machineFacts.Restoring {
+func (f Facts) findCrashesBesideJobs() []api.Blocker {
+	if f.Health.Quorum != api.QuorumHeld || f.machineFacts.Restoring {
 		return nil
 	}
 
-	f.Health.Findings = slices.DeleteFunc(slices.Clone(f.Health.Findings), func(issue web.HealthIssue) bool {
+	f.Health.Findings = slices.DeleteFunc(slices.Clone(f.Health.Findings), func(issue api.HealthIssue) bool {
 		return !verdict.IsAboutStaticPod(verdict.Code(issue.Code), issue.Subject) || f.isInOpenJob(issue.Node)
 	})
 
@@ -124,22 +125,22 @@ func (f Facts) findCrashesBesideJobs() []web.Blocker {
 
 // isChangedSinceProbe is true for a node whose repair has just begun. The next probe will allow for that job.
 func (f Facts) isChangedSinceProbe(node string) bool {
-	return f.Rollout.Active && slices.ContainsFunc(f.Rollout.Nodes, func(n web.UpgradeNode) bool {
-		idle := slices.Contains([]rollout.State{rollout.Pending, rollout.Held, rollout.Failed}, rollout.State(n.State))
+	return f.Rollout.Active && slices.ContainsFunc(f.Rollout.Nodes, func(n api.UpgradeNode) bool {
+		idle := slices.Contains([]lifecycle.State{lifecycle.Pending, lifecycle.Held, lifecycle.Failed}, lifecycle.State(n.State))
 		return n.Node == node && !idle && n.Since.After(f.Health.Checked)
 	})
 }
 
 // cordons believes Kubernetes, and the record of a node only until the next probe. A running job ends its own cordons.
-func cordons(f Facts) []web.Blocker {
-	b := web.Blocker{Step: f.resume()}
+func cordons(f Facts) []api.Blocker {
+	b := api.Blocker{Step: f.resume()}
 	for _, issue := range f.Health.Findings {
 		if issue.Code == string(verdict.Cordoned) && f.Health.Checked.After(f.lastChange()) {
 			b.Nodes = append(b.Nodes, issue.Node)
 		}
 	}
 	for _, n := range f.Rollout.Nodes {
-		probed := f.Health.Status == web.ClusterHealthy && f.Health.Checked.After(n.Since) && f.Health.Checked.After(f.lastChange()) && !f.Rollout.IsStopped()
+		probed := f.Health.Status == api.ClusterHealthy && f.Health.Checked.After(n.Since) && f.Health.Checked.After(f.lastChange()) && !f.Rollout.IsStopped()
 		if n.Cordoned && (!probed || slices.Contains(b.Nodes, n.Node)) {
 			b.Nodes, b.Since, b.Run = append(b.Nodes, n.Node), n.Since, f.Rollout.ID
 		}
@@ -155,19 +156,19 @@ func cordons(f Facts) []web.Blocker {
 	if b.Run != "" && f.leftRevertedConfig() {
 		b.Step = advice.ConfigApply.Of(f.Cluster).Run().Noting("it still runs the config that was reverted, and needs the current one")
 	}
-	return []web.Blocker{b}
+	return []api.Blocker{b}
 }
 
 // leftRevertedConfig reports whether a withdrawn rollout has left a node that has booted its config.
 func (f Facts) leftRevertedConfig() bool {
 	u := f.Rollout
-	return u.Withdrawn && kinds.Of(u.Software).Configures && slices.ContainsFunc(u.Nodes, func(n web.UpgradeNode) bool {
-		return n.Cordoned && (n.State == string(rollout.Verifying) || n.Message == string(rollout.VerdictNotReady))
+	return u.Withdrawn && kinds.Of(u.Software).Configures && slices.ContainsFunc(u.Nodes, func(n api.UpgradeNode) bool {
+		return n.Cordoned && (n.State == string(lifecycle.Verifying) || n.Message == string(rollout.VerdictNotReady))
 	})
 }
 
-func failingBackup(f Facts) []web.Blocker {
-	b := web.Blocker{Step: advice.BackupTake.Of(f.Cluster).Run()}
+func failingBackup(f Facts) []api.Blocker {
+	b := api.Blocker{Step: advice.BackupTake.Of(f.Cluster).Run()}
 	if f.Backup.Command != "" {
 		b.Step = advice.RunLine(f.Backup.Command)
 	}
@@ -184,12 +185,12 @@ func failingBackup(f Facts) []web.Blocker {
 	default:
 		return nil
 	}
-	return []web.Blocker{b}
+	return []api.Blocker{b}
 }
 
-func unmanagedMembers(f Facts) (found []web.Blocker) {
+func unmanagedMembers(f Facts) (found []api.Blocker) {
 	for _, m := range f.Comparison.Unmanaged {
-		b := web.Blocker{Reason: m.Role, Nodes: []string{m.Name}, Summary: m.Text(), Step: advice.RunLine(m.Command)}
+		b := api.Blocker{Reason: m.Role, Nodes: []string{m.Name}, Summary: m.Text(), Step: advice.RunLine(m.Command)}
 		b.Instead = []advice.Step{advice.ByHand("restore its file").If("to keep it")}
 
 		if m.PowerOn != "" {
@@ -209,7 +210,7 @@ func unmanagedMembers(f Facts) (found []web.Blocker) {
 	return found
 }
 
-func outdatedSettings(f Facts) []web.Blocker {
+func outdatedSettings(f Facts) []api.Blocker {
 	drift := f.Inventory.Settings
 	if drift == nil {
 		return nil
@@ -220,5 +221,5 @@ func outdatedSettings(f Facts) []web.Blocker {
 		step = advice.ByHand(drift.Remedy)
 	}
 
-	return []web.Blocker{{Summary: drift.Text(), Since: drift.Since, Step: step}}
+	return []api.Blocker{{Summary: drift.Text(), Since: drift.Since, Step: step}}
 }

@@ -7,24 +7,26 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/causes"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/status/backlog"
 	"github.com/talos-provision/provision/provisioner/status/diagnosis"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file has the blockers that keep a rollout from starting.
 
 // acceptingFlags are the flags with which an operator accepts what a finding refuses.
-var acceptingFlags = map[rollout.Code]string{rollout.CodeDowngrade: "--downgrade", rollout.CodeSingleNode: "--single-node"}
+var acceptingFlags = map[finding.Code]string{finding.CodeDowngrade: "--downgrade", finding.CodeSingleNode: "--single-node"}
 
 func (f Facts) hasBegunRollout() bool { return len(f.Rollout.Nodes) > 0 && f.Rollout.Finished.IsZero() }
 
 // startRollout returns the step that carries out a rollout, with the flags that its findings ask for.
-func (f Facts) startRollout(r web.Rollout) advice.Step {
+func (f Facts) startRollout(r api.Rollout) advice.Step {
 	if f.hasBegunRollout() && f.Rollout.Blocked != "" { // no second one may start beside it
 		return f.continueRollout()
 	}
@@ -34,7 +36,7 @@ func (f Facts) startRollout(r web.Rollout) advice.Step {
 		command = f.Rotation.ContinueCommand(f.Cluster)
 	}
 	for _, o := range r.Findings {
-		if flag, accepts := acceptingFlags[rollout.Code(o.Code)]; accepts && !slices.Contains(command.Flags, flag) {
+		if flag, accepts := acceptingFlags[finding.Code(o.Code)]; accepts && !slices.Contains(command.Flags, flag) {
 			command = command.With(flag)
 		}
 	}
@@ -42,21 +44,21 @@ func (f Facts) startRollout(r web.Rollout) advice.Step {
 }
 
 // blockedRollouts returns each obstacle once, although an unhealthy etcd is in the way of every kind of rollout.
-func blockedRollouts(f Facts) (found []web.Blocker) {
+func blockedRollouts(f Facts) (found []api.Blocker) {
 	if f.Rollout.IsStopped() || f.isBusy() {
 		return nil
 	}
-	add := func(r web.Rollout) {
+	add := func(r api.Rollout) {
 		if i := slices.IndexFunc(r.Findings, backlog.IsWrongVersion); i >= 0 { // to remove the other obstacles would not help
 			r.Findings = r.Findings[i : i+1]
 		}
 
 		// A flag only helps once the other obstacles are gone.
-		flagLength := func(o web.Obstacle) int { return len(acceptingFlags[rollout.Code(o.Code)]) }
-		for _, o := range slices.SortedStableFunc(slices.Values(r.Findings), func(a, b web.Obstacle) int { return flagLength(a) - flagLength(b) }) {
-			isTold := slices.ContainsFunc(slices.Concat(found, missingImages(f)), func(told web.Blocker) bool { return told.Reason == o.Code })
+		flagLength := func(o api.Obstacle) int { return len(acceptingFlags[finding.Code(o.Code)]) }
+		for _, o := range slices.SortedStableFunc(slices.Values(r.Findings), func(a, b api.Obstacle) int { return flagLength(a) - flagLength(b) }) {
+			isTold := slices.ContainsFunc(slices.Concat(found, missingImages(f)), func(told api.Blocker) bool { return told.Reason == o.Code })
 			isExplained := isTold || f.isSymptom(o.Code, o.Nodes...) || f.awaitsTalosUpgrade(o) || f.awaitsInstallation(o)
-			if !o.LeavesOut && o.Code != string(rollout.CodeUnfinished) && !isExplained {
+			if !o.LeavesOut && o.Code != string(finding.CodeUnfinished) && !isExplained {
 				found = append(found, f.describeObstacle(r, o))
 			}
 		}
@@ -83,31 +85,31 @@ func (f Facts) isWaitOutdated() bool {
 
 	started := f.Record.Started
 	isOfInventory := started != nil && started.Automatic && started.LacksImage
-	awaitsImage := slices.ContainsFunc(f.Rollout.Obstacles, func(o web.Obstacle) bool { return o.Code == kinds.CodeImageNotFound })
+	awaitsImage := slices.ContainsFunc(f.Rollout.Obstacles, func(o api.Obstacle) bool { return o.Code == kinds.CodeImageNotFound })
 
 	return isOfInventory && awaitsImage && f.isCompared() && len(missingImages(f)) == 0
 }
 
 // awaitsInstallation reports whether an obstacle is left to unfinished installations, whose blockers know why they have ended.
-func (f Facts) awaitsInstallation(o web.Obstacle) bool {
+func (f Facts) awaitsInstallation(o api.Obstacle) bool {
 	lacksBlocker := func(node string) bool { return !f.isInOpenJob(node) && !f.isFailedInstallation(node) }
 
-	return o.Code == string(rollout.CodeNeverReady) && len(o.Nodes) > 0 && !slices.ContainsFunc(o.Nodes, lacksBlocker)
+	return o.Code == string(finding.CodeNeverReady) && len(o.Nodes) > 0 && !slices.ContainsFunc(o.Nodes, lacksBlocker)
 }
 
 // awaitsTalosUpgrade reports whether an obstacle of a Kubernetes upgrade is left to a Talos upgrade that can start. One commit
 // often raises both versions.
-func (f Facts) awaitsTalosUpgrade(o web.Obstacle) bool {
-	canStart := func(r web.Rollout) bool {
+func (f Facts) awaitsTalosUpgrade(o api.Obstacle) bool {
+	canStart := func(r api.Rollout) bool {
 		return kinds.Of(r.Kind).Version == kinds.TalosVersion && len(backlog.ListProceeding(r)) > 0
 	}
 
-	return o.Code == string(rollout.CodeTalosUnsupported) && len(o.Nodes) > 0 && slices.ContainsFunc(f.rollouts(), canStart)
+	return o.Code == string(finding.CodeTalosUnsupported) && len(o.Nodes) > 0 && slices.ContainsFunc(f.rollouts(), canStart)
 }
 
 // describeObstacle only offers the command of the rollout at once if a flag of it accepts the obstacle.
-func (f Facts) describeObstacle(r web.Rollout, o web.Obstacle) web.Blocker {
-	b := web.Blocker{Reason: o.Code, Nodes: o.Nodes, Summary: "the " + kinds.Of(r.Kind).Noun + " is blocked", Detail: o.Text}
+func (f Facts) describeObstacle(r api.Rollout, o api.Obstacle) api.Blocker {
+	b := api.Blocker{Reason: o.Code, Nodes: o.Nodes, Summary: "the " + kinds.Of(r.Kind).Noun + " is blocked", Detail: o.Text}
 	if o.LeavesOut {
 		b.Summary = "the " + kinds.Of(r.Kind).Noun + " leaves out " + o.Text
 		b.Detail = ""
@@ -115,33 +117,33 @@ func (f Facts) describeObstacle(r web.Rollout, o web.Obstacle) web.Blocker {
 
 	b.Step = f.startRollout(r).After(cmp.Or(o.Hint, "remove that obstacle"))
 
-	switch rollout.Code(o.Code) {
-	case rollout.CodeHeld:
-		b.Cause = diagnosis.HoldBlocksJob
+	switch finding.Code(o.Code) {
+	case finding.CodeHeld:
+		b.Cause = causes.HoldBlocksJob
 		b.Step = diagnosis.ReleaseNodes(f.Cluster, o.Nodes)
-	case rollout.CodeNeverReady:
+	case finding.CodeNeverReady:
 		b.Step = advice.Install.Of(f.Cluster).Run()
-	case rollout.CodeConfigInvalid:
+	case finding.CodeConfigInvalid:
 		b.Step = advice.Validate.Of(f.Cluster).Run().As(advice.StepInspect).Noting(o.Hint)
-	case rollout.CodeConfigBreaking: // its hint has the command that accepts the change, which nobody should run unseen
+	case finding.CodeConfigBreaking: // its hint has the command that accepts the change, which nobody should run unseen
 		b.Step = advice.ConfigDiff.Of(f.Cluster).Run().As(advice.StepInspect).Noting(o.Hint)
-	case rollout.CodeConfigUndone:
+	case finding.CodeConfigUndone:
 		b.Step = f.resume().Noting(o.Hint)
-	case rollout.CodeConfigForbidden:
+	case finding.CodeConfigForbidden:
 		if o.Hint == verdict.RotatedSecretsHint.For(advice.Subject{Cluster: f.Cluster}) {
 			b.Step = advice.Rotate.Of(f.Cluster).With("--from-cluster").Run().Noting(o.Hint)
 		}
 	case kinds.CodeImageNotFound:
 		return f.describeMissingImage(b, r.Kind, r.Target)
-	case rollout.CodeDowngrade:
+	case finding.CodeDowngrade:
 		b.Step = f.startRollout(r).Noting("only an operator may downgrade these nodes")
 		b.Instead = []advice.Step{advice.ByHand("commit the version that they run").If("to keep it")}
-	case rollout.CodeTalosTooNew, rollout.CodeKubernetesDowngrade:
+	case finding.CodeTalosTooNew, finding.CodeKubernetesDowngrade:
 		b.Step = advice.ByHand(o.Hint)
-	case rollout.CodeStorageDegraded:
+	case finding.CodeStorageDegraded:
 		b.Step = f.startRollout(r).After("wait until the storage has recovered, or repair it")
 		b.Instead = []advice.Step{f.startRollout(r).Via("--" + string(approval.DegradedStorage)).If("to accept that a node may take the last copy down")}
-	case rollout.CodeSingleNode:
+	case finding.CodeSingleNode:
 		b.Step = f.startRollout(r).Noting(o.Hint)
 	default:
 	}
@@ -149,7 +151,7 @@ func (f Facts) describeObstacle(r web.Rollout, o web.Obstacle) web.Blocker {
 }
 
 // lacksImage reports whether the last attempt at a rollout has found that the registry lacks an image of it.
-func (f Facts) lacksImage(r web.Rollout) bool {
+func (f Facts) lacksImage(r api.Rollout) bool {
 	started := f.Record.Started
 
 	return started != nil && started.LacksImage && r.Target != "" && f.findJob(started.Run).Target == r.Target
@@ -158,24 +160,24 @@ func (f Facts) lacksImage(r web.Rollout) bool {
 // retriesPull reports whether the daemon asks again for an image that was missing, and has not got it yet.
 func (f Facts) retriesPull() bool {
 	started := f.Record.Started
-	hasBegun := slices.ContainsFunc(f.Rollout.Nodes, func(n web.UpgradeNode) bool { return n.State != string(rollout.Pending) })
+	hasBegun := slices.ContainsFunc(f.Rollout.Nodes, func(n api.UpgradeNode) bool { return n.State != string(lifecycle.Pending) })
 
 	return f.Rollout.Active && !hasBegun && started != nil && started.LacksImage && started.Automatic
 }
 
 // missingImages come before the jobs, because installations need that image too.
-func missingImages(f Facts) (found []web.Blocker) {
+func missingImages(f Facts) (found []api.Blocker) {
 	if u := f.Rollout; f.retriesPull() {
-		r := web.Rollout{Kind: u.Software, Target: u.Target}
-		b := web.Blocker{Reason: kinds.CodeImageNotFound, Step: f.startRollout(r)}
+		r := api.Rollout{Kind: u.Software, Target: u.Target}
+		b := api.Blocker{Reason: kinds.CodeImageNotFound, Step: f.startRollout(r)}
 
-		return []web.Blocker{f.describeMissingImage(b, r.Kind, r.Target)}
+		return []api.Blocker{f.describeMissingImage(b, r.Kind, r.Target)}
 	}
 
 	for _, r := range f.rollouts() {
 		if f.lacksImage(r) {
 			past := f.findJob(f.Record.Started.Run)
-			b := web.Blocker{Reason: kinds.CodeImageNotFound, Detail: past.Error, Step: f.startRollout(r)}
+			b := api.Blocker{Reason: kinds.CodeImageNotFound, Detail: past.Error, Step: f.startRollout(r)}
 			found = append(found, f.describeMissingImage(b, r.Kind, r.Target))
 		}
 	}
@@ -184,9 +186,9 @@ func missingImages(f Facts) (found []web.Blocker) {
 }
 
 // describeMissingImage offers no retry first, because the registry has answered.
-func (f Facts) describeMissingImage(b web.Blocker, kind, target string) web.Blocker {
-	b.Cause = diagnosis.NoInstaller
-	b.Summary = "an image of the " + title(web.UpgradeInfo{Software: kind, Target: target}) + " does not exist"
+func (f Facts) describeMissingImage(b api.Blocker, kind, target string) api.Blocker {
+	b.Cause = causes.NoInstaller
+	b.Summary = "an image of the " + title(api.UpgradeInfo{Software: kind, Target: target}) + " does not exist"
 	if kinds.Of(kind).Version == kinds.TalosVersion && target != "" {
 		b.Summary = "Talos " + target + " has no installer"
 	}
@@ -203,10 +205,10 @@ func (f Facts) describeMissingImage(b web.Blocker, kind, target string) web.Bloc
 }
 
 // waitingRollout describes the rollout that the daemon has been asked for, and cannot start or continue.
-func waitingRollout(u web.UpgradeInfo) web.Rollout {
-	r := web.Rollout{Kind: u.Software, Target: u.Target, Findings: u.Obstacles}
+func waitingRollout(u api.UpgradeInfo) api.Rollout {
+	r := api.Rollout{Kind: u.Software, Target: u.Target, Findings: u.Obstacles}
 	if len(r.Findings) == 0 {
-		r.Findings = []web.Obstacle{{Text: u.Blocked, Hint: "remove that obstacle; the daemon retries by itself"}}
+		r.Findings = []api.Obstacle{{Text: u.Blocked, Hint: "remove that obstacle; the daemon retries by itself"}}
 	}
 	if u.Request != nil {
 		r.Kind, _ = u.Request.Kind() // a request for two kinds is never stored
@@ -215,13 +217,13 @@ func waitingRollout(u web.UpgradeInfo) web.Rollout {
 	return r
 }
 
-func manualRollouts(f Facts) (found []web.Blocker) {
+func manualRollouts(f Facts) (found []api.Blocker) {
 	for _, r := range f.rollouts() {
-		b := web.Blocker{Reason: r.Kind, Nodes: backlog.ListProceeding(r), Step: f.startRollout(r)}
+		b := api.Blocker{Reason: r.Kind, Nodes: backlog.ListProceeding(r), Step: f.startRollout(r)}
 		if r.Automatic || len(b.Nodes) == 0 || f.Rollout.IsStopped() || f.Rollout.Waits != "" || f.lacksImage(r) {
 			continue
 		}
-		b.Summary = wording.FoldNames(b.Nodes) + ": the " + title(web.UpgradeInfo{Software: r.Kind, Target: r.Target}) + " has not been started"
+		b.Summary = wording.FoldNames(b.Nodes) + ": the " + title(api.UpgradeInfo{Software: r.Kind, Target: r.Target}) + " has not been started"
 		if r.Untested {
 			b.Evidence = []string{"That version is untested with this version of provision, so no daemon starts the first upgrade to it."}
 		}

@@ -7,27 +7,26 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/diagnosis"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file has the blockers of the open jobs that no process works on (I29).
 
 // findUrgent returns a finder for the open jobs of a kind that a plain `resume` would continue.
-func findUrgent(kind string) func(Facts) []web.Blocker {
-	return func(f Facts) []web.Blocker {
+func findUrgent(kind string) func(Facts) []api.Blocker {
+	return func(f Facts) []api.Blocker {
 		return f.describeOpenJobs(func(j record.OpenJob) bool { return j.Kind == kind && !f.canWait(j) })
 	}
 }
 
 // findWaiting returns a finder for the open jobs of a kind that the cluster runs without. They come after its health.
-func findWaiting(kind string) func(Facts) []web.Blocker {
-	return func(f Facts) []web.Blocker {
+func findWaiting(kind string) func(Facts) []api.Blocker {
+	return func(f Facts) []api.Blocker {
 		return f.describeOpenJobs(func(j record.OpenJob) bool { return j.Kind == kind && f.canWait(j) })
 	}
 }
@@ -49,7 +48,7 @@ func (f Facts) findContinuation() string {
 	isAhead := func(j record.OpenJob) bool { return !j.Overtaken && j.Run != f.Rollout.ID }
 	own := first(f.Record.Open, func(j record.OpenJob) bool { return j.IsRollout() && j.Run == f.Rollout.ID })
 
-	var request web.UpgradeRequest
+	var request api.UpgradeRequest
 	if !slices.ContainsFunc(f.Record.Open, isAhead) || f.IsWithdrawn || json.Unmarshal(own.Request, &request) != nil {
 		return ""
 	}
@@ -62,18 +61,18 @@ func (f Facts) findContinuation() string {
 }
 
 // pressingInstallations come before a stopped rollout, which cannot go on while a member is wiped or missing from etcd.
-func pressingInstallations(f Facts) []web.Blocker {
+func pressingInstallations(f Facts) []api.Blocker {
 	isMissed := func(name string) bool {
 		h := f.findHealth(name)
 
 		return f.isMissingControlPlane(name) || h.Member && h.Status.Failing() && !f.isExplained(name)
 	}
 
-	return slices.DeleteFunc(findUrgent(record.KindInstall)(f), func(b web.Blocker) bool { return !slices.ContainsFunc(b.Nodes, isMissed) })
+	return slices.DeleteFunc(findUrgent(record.KindInstall)(f), func(b api.Blocker) bool { return !slices.ContainsFunc(b.Nodes, isMissed) })
 }
 
 // abandonedRemovals returns the members that a removal still holds, although its job was given up.
-func abandonedRemovals(f Facts) (found []web.Blocker) {
+func abandonedRemovals(f Facts) (found []api.Blocker) {
 	for _, hold := range f.Holds {
 		if !hold.Removed || !f.findHealth(hold.Node).Member || f.isBusy() || f.isInOpenJob(hold.Node) {
 			continue
@@ -86,7 +85,7 @@ func abandonedRemovals(f Facts) (found []web.Blocker) {
 
 		release := diagnosis.ReleaseNodes(f.Cluster, []string{hold.Node}).Noting("")
 
-		b := web.Blocker{Reason: record.KindRemoval, Nodes: []string{hold.Node}, Since: hold.Since, Summary: "the removal of " + hold.Node + " was given up"}
+		b := api.Blocker{Reason: record.KindRemoval, Nodes: []string{hold.Node}, Since: hold.Since, Summary: "the removal of " + hold.Node + " was given up"}
 		b.Step = command.Run()
 		b.Instead = []advice.Step{release.If("to keep it")}
 
@@ -102,14 +101,14 @@ func abandonedRemovals(f Facts) (found []web.Blocker) {
 }
 
 // unbegunRollouts leaves out the one that has reached a node, whose records say more.
-func unbegunRollouts(f Facts) []web.Blocker {
+func unbegunRollouts(f Facts) []api.Blocker {
 	return f.describeOpenJobs(func(j record.OpenJob) bool {
 		hasBegun := j.Run == f.Rollout.ID && f.Rollout.IsStopped()
 		return j.IsRollout() && !hasBegun
 	})
 }
 
-func (f Facts) describeOpenJobs(selects func(record.OpenJob) bool) (found []web.Blocker) {
+func (f Facts) describeOpenJobs(selects func(record.OpenJob) bool) (found []api.Blocker) {
 	for _, j := range f.Record.Open {
 		if selects(j) {
 			found = append(found, f.describeOpenJob(j))
@@ -119,10 +118,10 @@ func (f Facts) describeOpenJobs(selects func(record.OpenJob) bool) (found []web.
 }
 
 // describeOpenJob has the kind of the job as its reason.
-func (f Facts) describeOpenJob(j record.OpenJob) web.Blocker {
+func (f Facts) describeOpenJob(j record.OpenJob) api.Blocker {
 	past := f.findJob(j.Run)
 	name := kinds.NameJob(j.Kind, j.Run, j.Nodes)
-	b := web.Blocker{Reason: j.Kind, Run: j.Run, Since: past.Finished, Summary: name + " is unfinished", Detail: past.Error, Step: f.resume()}
+	b := api.Blocker{Reason: j.Kind, Run: j.Run, Since: past.Finished, Summary: name + " is unfinished", Detail: past.Error, Step: f.resume()}
 	b.Nodes, _ = inventory.ParseHostlist(j.Nodes) // a rollout names none
 	order := advice.RunLine(j.Command)
 	swapped := listSwapped(j)
@@ -155,7 +154,7 @@ func (f Facts) describeOpenJob(j record.OpenJob) web.Blocker {
 func (f Facts) haveComeBack(j record.OpenJob) bool {
 	nodes, _ := inventory.ParseHostlist(j.Nodes) // a rollout names none
 
-	var removal web.RemovalRequest
+	var removal api.RemovalRequest
 
 	isForDead := j.Kind == record.KindRemoval && json.Unmarshal(j.Request, &removal) == nil && removal.Dead
 	isForWipe := j.Kind == record.KindInstall && len(j.Targets) > 0
@@ -168,7 +167,7 @@ func (f Facts) haveComeBack(j record.OpenJob) bool {
 			return !runs
 		}
 
-		wasRefused := install.Cause(failure.Cause) == install.CauseConfigured
+		wasRefused := api.Cause(failure.Cause) == api.CauseConfigured
 		mayRun := runs || !h.Checked.After(failure.Since)
 
 		if f.isUnseen(j, name) {
@@ -188,13 +187,13 @@ func (f Facts) haveComeBack(j record.OpenJob) bool {
 // isUnseen reports whether an order has found no installation on a node, and has not wiped it. It refuses any that runs there now.
 func (f Facts) isUnseen(j record.OpenJob, name string) bool {
 	target := first(j.Targets, func(t record.Target) bool { return t.Node == name })
-	isWrong := install.Cause(f.findFailure(name).Cause) == install.CauseInstalledDiffers
+	isWrong := api.Cause(f.findFailure(name).Cause) == api.CauseInstalledDiffers
 
 	return target.Unseen && !target.Emptied && !isWrong
 }
 
 // offerWipeAnyway makes a step that keeps the nodes the next one. Only a new order wipes them, so the job must end first (I15).
-func (f Facts) offerWipeAnyway(j record.OpenJob, b web.Blocker) web.Blocker {
+func (f Facts) offerWipeAnyway(j record.OpenJob, b api.Blocker) api.Blocker {
 	wipe := advice.RunLine(j.Command).If("to wipe it anyway, once the job is given up")
 	if j.Kind == record.KindRemoval {
 		wipe = advice.Remove.Of(f.Cluster, b.Nodes...).Run().If("to wipe and remove it anyway")
@@ -230,7 +229,7 @@ func listSwapped(j record.OpenJob) (names []string) {
 }
 
 // offerGivingUp adds the last alternative of a job. For the pass of a rotation, unfinishedRotation has the offer.
-func (f Facts) offerGivingUp(b web.Blocker) web.Blocker {
+func (f Facts) offerGivingUp(b api.Blocker) api.Blocker {
 	if b.Run == f.Rollout.ID && f.currentPass() != "" {
 		return b
 	}
@@ -239,6 +238,6 @@ func (f Facts) offerGivingUp(b web.Blocker) web.Blocker {
 }
 
 // findJob returns the zero value for a job that the history lacks.
-func (f Facts) findJob(id string) web.Job {
-	return first(f.Jobs, func(j web.Job) bool { return j.ID == id })
+func (f Facts) findJob(id string) api.Job {
+	return first(f.Jobs, func(j api.Job) bool { return j.ID == id })
 }

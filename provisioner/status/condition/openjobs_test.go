@@ -8,14 +8,13 @@ import (
 
 	"github.com/talos-provision/provision/bmc/bmcreport"
 	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/provisioner/job/install"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/causes"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/condition"
-	"github.com/talos-provision/provision/provisioner/status/diagnosis"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 const (
@@ -24,12 +23,12 @@ const (
 )
 
 var (
-	healthyWorker = web.NodeHealth{Status: lifecycle.Healthy, Member: true}
-	silentWorker  = web.NodeHealth{Status: lifecycle.Down, Reason: "NoAnswer", Member: true, Power: "On"}
+	healthyWorker = api.NodeHealth{Status: lifecycle.Healthy, Member: true}
+	silentWorker  = api.NodeHealth{Status: lifecycle.Down, Reason: "NoAnswer", Member: true, Power: "On"}
 )
 
 // reinstalling returns the facts of a cluster whose reinstallation of n1 has given that node up a minute ago.
-func reinstalling(failure store.Node, h web.NodeHealth, isEmptied bool) condition.Facts {
+func reinstalling(failure store.Node, h api.NodeHealth, isEmptied bool) condition.Facts {
 	f := ready()
 
 	failure.Name = "n1"
@@ -37,7 +36,7 @@ func reinstalling(failure store.Node, h web.NodeHealth, isEmptied bool) conditio
 	h.Checked = f.Now
 
 	f.Failures = []store.Node{failure}
-	f.Nodes = []web.NodeStatus{{Node: "n1", Health: h}}
+	f.Nodes = []api.NodeStatus{{Node: "n1", Health: h}}
 	f.Record.Open = []record.OpenJob{{
 		Run: "i1", Kind: record.KindInstall, Nodes: "n1", Request: json.RawMessage("{}"), Targets: []record.Target{{Node: "n1", Emptied: isEmptied}},
 	}}
@@ -46,14 +45,14 @@ func reinstalling(failure store.Node, h web.NodeHealth, isEmptied bool) conditio
 }
 
 func addFailedReboot(f *condition.Facts) {
-	f.Rollout = web.UpgradeInfo{ID: "u1", Software: "reboot", Stopped: "a node failed", Nodes: []web.UpgradeNode{{Node: "n1", State: "Failed", Message: "gone"}}}
+	f.Rollout = api.UpgradeInfo{ID: "u1", Software: "reboot", Stopped: "a node failed", Nodes: []api.UpgradeNode{{Node: "n1", State: "Failed", Message: "gone"}}}
 	f.Record.Open = append(f.Record.Open, record.OpenJob{Run: "u1", Kind: "reboot", Command: "provision reboot --cluster prod", Request: json.RawMessage("{}")})
 }
 
 func TestI16TheStepOfAFailedRebootNeverContinuesAWipe(t *testing.T) {
 	t.Parallel()
 
-	f := reinstalling(store.Node{Cause: string(install.CauseGuard)}, healthyWorker, false)
+	f := reinstalling(store.Node{Cause: string(api.CauseGuard)}, healthyWorker, false)
 	addFailedReboot(&f)
 
 	if c := condition.Of(f); c.Next != "provision reboot --cluster prod --continue" {
@@ -73,15 +72,15 @@ func TestI24AWipedMemberIsInstalledBeforeItsRebootGoesOn(t *testing.T) {
 }
 
 // stuckInInstaller returns the facts of a cluster whose reinstalled n1 cannot pull its installer, and which is in the way of an upgrade of some nodes.
-func stuckInInstaller(differing ...web.RolloutNode) condition.Facts {
-	installing := web.NodeHealth{Status: lifecycle.Degraded, Member: true, Machine: diagnosis.MachineFacts{NeverReady: true}}
+func stuckInInstaller(differing ...api.RolloutNode) condition.Facts {
+	installing := api.NodeHealth{Status: lifecycle.Degraded, Member: true, Machine: api.MachineFacts{NeverReady: true}}
 
-	f := reinstalling(store.Node{Cause: string(install.CauseNotInstalled)}, installing, true)
+	f := reinstalling(store.Node{Cause: string(api.CauseNotInstalled)}, installing, true)
 	f.Record.Open[0].Overtaken = true
 	f.Record.Open[0].Command = reinstallN1
 
-	neverReady := web.Obstacle{Code: string(rollout.CodeNeverReady), Nodes: []string{"n1"}}
-	f.Comparison.Rollouts = []web.Rollout{{Kind: "talos", Target: "v1.13.4", Automatic: true, Nodes: differing, Findings: []web.Obstacle{neverReady}}}
+	neverReady := api.Obstacle{Code: string(finding.CodeNeverReady), Nodes: []string{"n1"}}
+	f.Comparison.Rollouts = []api.Rollout{{Kind: "talos", Target: "v1.13.4", Automatic: true, Nodes: differing, Findings: []api.Obstacle{neverReady}}}
 
 	return f
 }
@@ -89,9 +88,9 @@ func stuckInInstaller(differing ...web.RolloutNode) condition.Facts {
 func TestI24AFailedInstallationHasTheOnlyStepForTheRolloutThatItBlocks(t *testing.T) {
 	t.Parallel()
 
-	c := condition.Of(stuckInInstaller(web.RolloutNode{Node: "n1"}))
+	c := condition.Of(stuckInInstaller(api.RolloutNode{Node: "n1"}))
 
-	if len(c.Blockers) != 1 || c.Blockers[0].Cause != diagnosis.InstallFailed || c.Next != reinstallN1 {
+	if len(c.Blockers) != 1 || c.Blockers[0].Cause != causes.InstallFailed || c.Next != reinstallN1 {
 		t.Errorf("the blockers are %+v", c.Blockers)
 	}
 }
@@ -100,7 +99,7 @@ func TestAVersionThatTheOtherNodesRunIsNotBlamedForAFailedInstallation(t *testin
 	t.Parallel()
 
 	for differing, isBlamed := range map[string]bool{"n1": false, "n2": true} {
-		b := condition.Of(stuckInInstaller(web.RolloutNode{Node: differing})).Blockers[0]
+		b := condition.Of(stuckInInstaller(api.RolloutNode{Node: differing})).Blockers[0]
 
 		isEdit := func(s advice.Step) bool { return s.String() == "" }
 		if slices.ContainsFunc(b.Instead, isEdit) != isBlamed {
@@ -112,7 +111,7 @@ func TestAVersionThatTheOtherNodesRunIsNotBlamedForAFailedInstallation(t *testin
 func TestANodeThatHasComeBackBeforeItsWipeIsKept(t *testing.T) {
 	t.Parallel()
 
-	refused := reinstalling(store.Node{Cause: string(install.CauseConfigured)}, healthyWorker, false)
+	refused := reinstalling(store.Node{Cause: string(api.CauseConfigured)}, healthyWorker, false)
 	interrupted := reinstalling(store.Node{}, healthyWorker, false)
 	interrupted.Record.Open[0].Targets[0].Unseen = true
 
@@ -131,10 +130,10 @@ func TestI24ACrashOnAnotherControlPlaneComesBeforeAReinstallation(t *testing.T) 
 
 	for crashing, isFirst := range map[string]bool{"n2": true, "n1": false} {
 		f := reinstalling(store.Node{}, healthyWorker, false)
-		f.Health.Quorum = diagnosis.QuorumHeld
-		f.Health.Findings = []web.HealthIssue{{Code: "not-running", Status: web.ClusterUnhealthy, Node: crashing, Subject: "kube-apiserver"}}
+		f.Health.Quorum = api.QuorumHeld
+		f.Health.Findings = []api.HealthIssue{{Code: "not-running", Status: api.ClusterUnhealthy, Node: crashing, Subject: "kube-apiserver"}}
 
-		if c := condition.Of(f); c.Blockers[0].Cause == diagnosis.HealthRule != isFirst {
+		if c := condition.Of(f); c.Blockers[0].Cause == causes.HealthRule != isFirst {
 			t.Errorf("with a crash on %s, the blockers are %+v", crashing, c.Blockers)
 		}
 	}
@@ -143,7 +142,7 @@ func TestI24ACrashOnAnotherControlPlaneComesBeforeAReinstallation(t *testing.T) 
 func TestAFailureInTheFirmwareIsOnlyQuotedUntilAProbeKnowsBetter(t *testing.T) {
 	t.Parallel()
 
-	showing := func(stage bmcreport.Stage) web.NodeHealth {
+	showing := func(stage bmcreport.Stage) api.NodeHealth {
 		h := silentWorker
 		h.Machine.NeverReady = true
 		h.Machine.Report = &bmcreport.Reading{Stage: stage}
@@ -152,15 +151,15 @@ func TestAFailureInTheFirmwareIsOnlyQuotedUntilAProbeKnowsBetter(t *testing.T) {
 	}
 
 	for name, tt := range map[string]struct {
-		health web.NodeHealth
-		want   diagnosis.Cause
+		health api.NodeHealth
+		want   causes.Cause
 	}{
-		"its BMC is silent":   {silentWorker, diagnosis.InstallFailed},
-		"it is still in POST": {showing(bmcreport.Halted), diagnosis.InPOST},
-		"its POST is over":    {showing(bmcreport.PastPOST), diagnosis.JobUnfinished},
-		"it responds":         {web.NodeHealth{Status: lifecycle.Degraded, Member: true}, diagnosis.JobUnfinished},
+		"its BMC is silent":   {silentWorker, causes.InstallFailed},
+		"it is still in POST": {showing(bmcreport.Halted), causes.InPOST},
+		"its POST is over":    {showing(bmcreport.PastPOST), causes.JobUnfinished},
+		"it responds":         {api.NodeHealth{Status: lifecycle.Degraded, Member: true}, causes.JobUnfinished},
 	} {
-		f := reinstalling(store.Node{Cause: string(install.CauseNoDHCP), InFirmware: true}, tt.health, true)
+		f := reinstalling(store.Node{Cause: string(api.CauseNoDHCP), InFirmware: true}, tt.health, true)
 
 		if got := condition.Of(f).Blockers[0].Cause; got != tt.want {
 			t.Errorf("%s: the cause is %s, want %s", name, got, tt.want)
@@ -171,8 +170,8 @@ func TestAFailureInTheFirmwareIsOnlyQuotedUntilAProbeKnowsBetter(t *testing.T) {
 func TestANodeThatIsStillBootingIsAwaitedBeforeAnyWipe(t *testing.T) {
 	t.Parallel()
 
-	booting := web.NodeHealth{Status: lifecycle.Degraded, Member: true}
-	c := condition.Of(reinstalling(store.Node{Cause: string(install.CauseConfigured)}, booting, false))
+	booting := api.NodeHealth{Status: lifecycle.Degraded, Member: true}
+	c := condition.Of(reinstalling(store.Node{Cause: string(api.CauseConfigured)}, booting, false))
 
 	if step := c.Blockers[0].Step; step.Code != advice.StepWait {
 		t.Errorf("the next step is %+v", step)
@@ -184,7 +183,7 @@ func TestAFailedRebootWaitsForTheJobThatIsRunning(t *testing.T) {
 
 	f := ready()
 	addFailedReboot(&f)
-	f.Jobs = []web.Job{{Past: store.Past{ID: "i1"}, Active: true}}
+	f.Jobs = []api.Job{{Past: store.Past{ID: "i1"}, Active: true}}
 
 	if step := condition.Of(f).Blockers[0].Step; step.Code != advice.StepWait {
 		t.Errorf("the next step is %+v", step)

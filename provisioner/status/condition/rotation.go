@@ -2,18 +2,18 @@ package condition
 
 import (
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // unfinishedRotation leaves one that is being rolled out to the text of the running job.
-func unfinishedRotation(f Facts) []web.Blocker {
+func unfinishedRotation(f Facts) []api.Blocker {
 	if f.Rotation == nil || f.isBusy() {
 		return nil
 	}
-	b := web.Blocker{Reason: f.Rotation.Pass, Summary: verdict.DescribeRotation(f.Rotation.Pass), Since: f.lastChange(), Step: f.continueRotation()}
+	b := api.Blocker{Reason: f.Rotation.Pass, Summary: verdict.DescribeRotation(f.Rotation.Pass), Since: f.lastChange(), Step: f.continueRotation()}
 	pass := rotation.Pass(f.Rotation.Pass)
 	switch {
 	case f.Rotation.Done && pass == rotation.Drop:
@@ -25,7 +25,7 @@ func unfinishedRotation(f Facts) []web.Blocker {
 		b.Step.Text = "if the command is waiting or has finished, commit and push the secrets bundle; otherwise run it in an up-to-date clone, with the key of that bundle"
 	}
 	b.Instead = f.offerRevert()
-	return []web.Blocker{b}
+	return []api.Blocker{b}
 }
 
 // offerRevert says how to give up a rotation, or returns nil in its last pass, when nodes may have dropped the old secrets.

@@ -5,22 +5,23 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/causes"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/status/backlog"
 	"github.com/talos-provision/provision/provisioner/status/diagnosis"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file has the work that is left for the nodes, and the blockers of the part that needs an operator.
 
 // listWork leaves out what a running job may be doing.
-func (f Facts) listWork() []web.NodeWork {
+func (f Facts) listWork() []api.NodeWork {
 	facts := f.Backlog
 	facts.Rollouts = f.rollouts()
 	facts.RolloutPause = f.findRolloutPause()
 
-	return slices.DeleteFunc(backlog.ListWork(facts), func(w web.NodeWork) bool { return f.isBusy() && w.By == web.ByOperator })
+	return slices.DeleteFunc(backlog.ListWork(facts), func(w api.NodeWork) bool { return f.isBusy() && w.By == api.ByOperator })
 }
 
 func (f Facts) findRolloutPause() string {
@@ -38,10 +39,10 @@ func (f Facts) findRolloutPause() string {
 
 // hasDaemonWork reports whether the daemon goes on without an operator.
 func (f Facts) hasDaemonWork(isWanted func(kind string) bool) bool {
-	return slices.ContainsFunc(f.listWork(), func(w web.NodeWork) bool {
+	return slices.ContainsFunc(f.listWork(), func(w api.NodeWork) bool {
 		waitsForTime := w.Reason == backlog.ReasonWindow || w.Reason == backlog.ReasonRetry
 
-		return isWanted(w.Kind) && (w.By == web.ByDaemon || waitsForTime)
+		return isWanted(w.Kind) && (w.By == api.ByDaemon || waitsForTime)
 	})
 }
 
@@ -52,9 +53,9 @@ func isRollout(kind string) bool {
 }
 
 // uninstalledNodes returns a blocker for the nodes with install: true that are no members, unless the daemon or an open job sees to them.
-func uninstalledNodes(f Facts) (found []web.Blocker) {
+func uninstalledNodes(f Facts) (found []api.Blocker) {
 	for _, work := range f.listWork() {
-		needsOperator := work.By == web.ByOperator || work.Reason == backlog.ReasonHeld
+		needsOperator := work.By == api.ByOperator || work.Reason == backlog.ReasonHeld
 		nodes := slices.DeleteFunc(slices.Clone(work.Nodes), f.isInOpenJob)
 
 		if needsOperator && !isRollout(work.Kind) && len(nodes) > 0 {
@@ -66,19 +67,19 @@ func uninstalledNodes(f Facts) (found []web.Blocker) {
 }
 
 func (f Facts) isInOpenJob(node string) bool {
-	return slices.ContainsFunc(f.describeOpenJobs(func(j record.OpenJob) bool { return !j.IsRollout() }), func(b web.Blocker) bool {
+	return slices.ContainsFunc(f.describeOpenJobs(func(j record.OpenJob) bool { return !j.IsRollout() }), func(b api.Blocker) bool {
 		return slices.Contains(b.Nodes, node)
 	})
 }
 
-func (f Facts) describeUninstalled(work web.NodeWork, nodes []string) web.Blocker {
-	b := web.Blocker{Reason: work.Kind, Nodes: nodes, Step: advice.Install.Of(f.Cluster, nodes...).Run()}
+func (f Facts) describeUninstalled(work api.NodeWork, nodes []string) api.Blocker {
+	b := api.Blocker{Reason: work.Kind, Nodes: nodes, Step: advice.Install.Of(f.Cluster, nodes...).Run()}
 	cause := "not installed"
 
 	switch work.Reason {
 	case backlog.ReasonRemoved:
 		cause = "removed from the cluster, but still in the inventory with install: true"
-		b.Cause = diagnosis.FileLeft
+		b.Cause = causes.FileLeft
 		b.Step = f.deleteFiles(nodes)
 		b.Instead = []advice.Step{diagnosis.ReleaseNodes(f.Cluster, nodes).Noting("").If("only if it is to be installed again")}
 	case backlog.ReasonHeld:
@@ -115,12 +116,12 @@ func (f Facts) deleteFiles(nodes []string) advice.Step {
 }
 
 // missingControlPlanes puts their installation before a rollout, which an etcd without them cannot spare a member for.
-func missingControlPlanes(f Facts) []web.Blocker {
+func missingControlPlanes(f Facts) []api.Blocker {
 	if !f.Rollout.IsStopped() && len(f.rollouts()) == 0 {
 		return nil
 	}
 
-	return slices.DeleteFunc(uninstalledNodes(f), func(b web.Blocker) bool { return !slices.ContainsFunc(b.Nodes, f.isMissingControlPlane) })
+	return slices.DeleteFunc(uninstalledNodes(f), func(b api.Blocker) bool { return !slices.ContainsFunc(b.Nodes, f.isMissingControlPlane) })
 }
 
 func (f Facts) isMissingControlPlane(node string) bool {
@@ -130,7 +131,7 @@ func (f Facts) isMissingControlPlane(node string) bool {
 }
 
 // leftOutNodes returns a blocker for each finding that keeps some nodes out of a rollout, once no other node is left to it.
-func leftOutNodes(f Facts) (found []web.Blocker) {
+func leftOutNodes(f Facts) (found []api.Blocker) {
 	if f.Rollout.IsStopped() {
 		return nil
 	}
@@ -141,8 +142,8 @@ func leftOutNodes(f Facts) (found []web.Blocker) {
 		}
 
 		for _, o := range r.Findings {
-			differs := slices.ContainsFunc(r.Nodes, func(n web.RolloutNode) bool { return slices.Contains(o.Nodes, n.Node) })
-			isTold := slices.ContainsFunc(found, func(b web.Blocker) bool { return b.Reason == o.Code })
+			differs := slices.ContainsFunc(r.Nodes, func(n api.RolloutNode) bool { return slices.Contains(o.Nodes, n.Node) })
+			isTold := slices.ContainsFunc(found, func(b api.Blocker) bool { return b.Reason == o.Code })
 
 			if o.LeavesOut && differs && !isTold && !f.isSymptom(o.Code, o.Nodes...) {
 				found = append(found, f.describeObstacle(r, o))

@@ -1,5 +1,7 @@
 package diagnosis
 
+import "github.com/talos-provision/provision/provisioner/api"
+
 // This file has the conditions under which a command accepts a node. Each follows the guards of that command, so that no
 // step is offered that would be refused (I24).
 
@@ -9,12 +11,12 @@ func (e examination) canSpare(n Node) bool {
 		return true
 	}
 
-	return e.Quorum == QuorumHeld && e.planes.all > 1 && e.planes.healthy == e.planes.all-1
+	return e.Quorum == api.QuorumHeld && e.planes.all > 1 && e.planes.healthy == e.planes.all-1
 }
 
 // acceptsRemoval is for a node that is down. A removal needs the Kubernetes API, and leaves no etcd of one member.
 func (e examination) acceptsRemoval(n Node) bool {
-	servesAPI := e.Quorum == QuorumHeld && e.planes.healthy > 0
+	servesAPI := e.Quorum == api.QuorumHeld && e.planes.healthy > 0
 	leavesTwoMembers := !n.ControlPlane || e.planes.all > 2
 
 	return servesAPI && leavesTwoMembers && e.canSpare(n) && !e.Restoring
@@ -30,7 +32,7 @@ func (n Node) canBoot() bool { return n.Install && n.BMC != "" }
 
 // acceptsReinstall is for `install --reinstall` on a node that does not work.
 func (e examination) acceptsReinstall(n Node) bool {
-	return n.canBoot() && e.canSpare(n) && e.Quorum != QuorumLost && !e.Restoring
+	return n.canBoot() && e.canSpare(n) && e.Quorum != api.QuorumLost && !e.Restoring
 }
 
 // acceptsNetworkBoot is for the `upgrade --method pxe` that brings the previous Talos back.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/talos-provision/provision/provisioner/status/diagnosis"
+	"github.com/talos-provision/provision/provisioner/api/causes"
 )
 
 var repository = os.DirFS("../../..")
@@ -37,7 +37,7 @@ var otherAuthors = map[string]string{
 	"provisioner/job/rollout/cluster/removalchecks.go": "it is another way to wipe the node that the operator removes",
 	"provisioner/job/rollout/cluster/removalreset.go":  "it follows the operator's own removal",
 	"provisioner/job/rollout/install.go":               "the node runs, and its own installer cannot upgrade it",
-	"provisioner/job/rollout/reason.go":                "a plan leaves the node out because of that hold",
+	"provisioner/safety/finding/reasons.go":            "a plan leaves the node out because of that hold",
 	"provisioner/web/dashboard/needs_nodes.go":         "it lists every hold",
 }
 
@@ -84,12 +84,12 @@ func TestTheManualHasEveryCauseInItsOrder(t *testing.T) {
 
 	rows := regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\|").FindAllSubmatch(page, -1)
 
-	listed := make([]diagnosis.Cause, 0, len(rows))
+	listed := make([]causes.Cause, 0, len(rows))
 	for _, row := range rows {
-		listed = append(listed, diagnosis.Cause(row[1]))
+		listed = append(listed, causes.Cause(row[1]))
 	}
 
-	if diff := cmp.Diff(diagnosis.Causes(), listed); diff != "" {
+	if diff := cmp.Diff(causes.All(), listed); diff != "" {
 		t.Errorf("(-code +manual):\n%s", diff)
 	}
 }

@@ -9,36 +9,38 @@ import (
 	"github.com/talos-provision/provision/bmc/bmcreport"
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/causes"
 )
 
 // describers word each cause of Diagnose, and choose its steps.
-var describers = map[Cause]func(examination, []Node) Diagnosis{
-	HoldBlocksQuorum: examination.describeHold,
-	FirmwareUpdate:   examination.describeFirmwareUpdate,
-	InPOST:           examination.describeInPOST,
-	VolumeFailed:     examination.describeVolumeFailed,
-	NoTimeSync:       examination.describeNoTimeSync,
-	PullFailed:       examination.describePullFailed,
-	PoweredOff:       examination.describePoweredOff,
-	BMCKey:           examination.describeBMCKey,
-	OldMAC:           examination.describeOldMAC,
-	Starting:         examination.describeStarting,
-	NoNetwork:        examination.describeNoNetwork,
-	UpgradeNotBooted: examination.describeUpgradeNotBooted,
-	NoPowerState:     examination.describeNoPowerState,
-	NoResponse:       examination.describeNoResponse,
-	TalosUnreachable: examination.describeTalosUnreachable,
-	NoQuorum:         examination.describeNoQuorum,
-	StaleEtcd:        examination.describeStaleEtcd,
-	Wiped:            examination.describeWiped,
-	NoConfig:         examination.describeNoConfig,
-	NewHardware:      examination.describeNewHardware,
-	OtherMachine:     examination.describeOtherMachine,
-	HoldBlocksJob:    examination.describeHold,
-	OnHold:           examination.describeHold,
+var describers = map[causes.Cause]func(examination, []Node) Diagnosis{
+	causes.HoldBlocksQuorum: examination.describeHold,
+	causes.FirmwareUpdate:   examination.describeFirmwareUpdate,
+	causes.InPOST:           examination.describeInPOST,
+	causes.VolumeFailed:     examination.describeVolumeFailed,
+	causes.NoTimeSync:       examination.describeNoTimeSync,
+	causes.PullFailed:       examination.describePullFailed,
+	causes.PoweredOff:       examination.describePoweredOff,
+	causes.BMCKey:           examination.describeBMCKey,
+	causes.OldMAC:           examination.describeOldMAC,
+	causes.Starting:         examination.describeStarting,
+	causes.NoNetwork:        examination.describeNoNetwork,
+	causes.UpgradeNotBooted: examination.describeUpgradeNotBooted,
+	causes.NoPowerState:     examination.describeNoPowerState,
+	causes.NoResponse:       examination.describeNoResponse,
+	causes.TalosUnreachable: examination.describeTalosUnreachable,
+	causes.NoQuorum:         examination.describeNoQuorum,
+	causes.StaleEtcd:        examination.describeStaleEtcd,
+	causes.Wiped:            examination.describeWiped,
+	causes.NoConfig:         examination.describeNoConfig,
+	causes.NewHardware:      examination.describeNewHardware,
+	causes.OtherMachine:     examination.describeOtherMachine,
+	causes.HoldBlocksJob:    examination.describeHold,
+	causes.OnHold:           examination.describeHold,
 }
 
-func (e examination) describe(cause Cause, nodes []Node) Diagnosis {
+func (e examination) describe(cause causes.Cause, nodes []Node) Diagnosis {
 	d := describers[cause](e, nodes)
 	d.Cause = cause
 	d.Nodes = listNames(nodes)
@@ -61,7 +63,7 @@ func (e examination) describe(cause Cause, nodes []Node) Diagnosis {
 func (e examination) describeEffects(nodes []Node) (sentences []string) {
 	if slices.ContainsFunc(nodes, Node.isMissingMember) && nodes[0].Reach != Isolated && !e.awaitsBootstrap() {
 		text := fmt.Sprintf("etcd has %d of %d members", e.planes.all-e.planes.down, e.planes.all)
-		if e.Quorum == QuorumLost {
+		if e.Quorum == api.QuorumLost {
 			text += ", and no quorum"
 		}
 
@@ -281,7 +283,7 @@ func (e examination) describeStaleEtcd(nodes []Node) Diagnosis {
 	d := Diagnosis{Summary: n.Name + " has stale etcd data", Detail: n.StaleEtcd}
 	d.Next = e.reinstall(nodes).Noting("keep it powered off until it is wiped")
 
-	if e.Quorum == QuorumLost {
+	if e.Quorum == api.QuorumLost {
 		d.Next = advice.ByHand("keep it powered off, and bring the other control planes back before you reinstall it")
 	}
 

@@ -5,11 +5,13 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/causes"
 )
 
 // Diagnosis is one cause with all the nodes that one command cures.
 type Diagnosis struct {
-	Cause Cause
+	Cause causes.Cause
 	Nodes []string
 	// Summary is the cause in one short line, and Evidence are sentences that support it.
 	Summary  string
@@ -34,12 +36,6 @@ func (d Diagnosis) Hint() string {
 	return advice.JoinHints(parts...)
 }
 
-// IsUrgent reports whether a cause lies in a machine or in etcd, and so comes before every job.
-func (c Cause) IsUrgent() bool { return slices.Contains(urgentCauses, c) }
-
-// IsOfMachines reports whether Diagnose finds a cause.
-func (c Cause) IsOfMachines() bool { return c.IsUrgent() || c == HoldBlocksJob || c == OnHold }
-
 // examination has the facts, and what follows from all nodes together.
 type examination struct {
 	Facts
@@ -58,7 +54,7 @@ func examine(f Facts) examination {
 // Diagnose returns the causes in the order of Causes. A node has at most one.
 func Diagnose(f Facts) []Diagnosis {
 	e := examine(f)
-	byCause := map[Cause][]Node{}
+	byCause := map[causes.Cause][]Node{}
 
 	for _, n := range f.Nodes {
 		if cause := e.findCause(n); cause != "" {
@@ -67,14 +63,14 @@ func Diagnose(f Facts) []Diagnosis {
 	}
 
 	if e.isQuorumExplained(byCause) {
-		delete(byCause, NoQuorum)
+		delete(byCause, causes.NoQuorum)
 	}
 
 	attributeSilenceToQuorum(byCause)
 
 	var all []Diagnosis
 
-	for _, cause := range Causes() {
+	for _, cause := range causes.All() {
 		for _, nodes := range groupByCommand(cause, byCause[cause]) {
 			all = append(all, e.describe(cause, nodes))
 		}
@@ -84,129 +80,130 @@ func Diagnose(f Facts) []Diagnosis {
 }
 
 // findCause returns "" for a node that works, or that is left to a job.
-func (e examination) findCause(n Node) Cause {
+func (e examination) findCause(n Node) causes.Cause {
 	switch {
 	case n.Reach == Foreign && n.SameName && n.Job != Owns: // its cure needs the hold
-		return NewHardware
+		return causes.NewHardware
 	case n.Swapped != "": // every other command refuses that machine
-		return NewHardware
+		return causes.NewHardware
 	case n.Hold != nil:
 		return e.findCauseOfHeld(n)
 	case n.ControlPlane && e.Restoring: // one that the restore takes for lost must stay off
 		return ""
 	case n.StaleEtcd != "":
-		return StaleEtcd
+		return causes.StaleEtcd
 	case n.Job == Owns:
 		return ""
 	case n.isSilent():
 		return e.findCauseOfSilent(n)
 	case n.Reach == Foreign:
-		return OtherMachine
+		return causes.OtherMachine
 	}
 
 	return e.findCauseOfResponding(n)
 }
 
-func (e examination) findCauseOfResponding(n Node) Cause {
+func (e examination) findCauseOfResponding(n Node) causes.Cause {
 	switch {
 	case n.Reach == Maintenance && e.acceptsNetworkBoot(n):
-		return UpgradeNotBooted
+		return causes.UpgradeNotBooted
 	case n.Reach == Unhealthy && n.stall().IsAtVolume():
-		return VolumeFailed
+		return causes.VolumeFailed
 	case n.Reach == Unhealthy && n.stall().Clock != "":
-		return NoTimeSync
+		return causes.NoTimeSync
 	case n.Reach == Unhealthy && n.stall().IsAtPull():
-		return PullFailed
-	case n.ControlPlane && e.Quorum == QuorumLost && n.Reach != Unknown && !n.NeverReady:
-		return NoQuorum
+		return causes.PullFailed
+	case n.ControlPlane && e.Quorum == api.QuorumLost && n.Reach != Unknown && !n.NeverReady:
+		return causes.NoQuorum
 	case n.Reach == Maintenance:
-		return NoConfig
+		return causes.NoConfig
 	}
 
 	return ""
 }
 
-func (e examination) findCauseOfHeld(n Node) Cause {
+func (e examination) findCauseOfHeld(n Node) causes.Cause {
 	othersLackMajority := 2*(e.planes.all-e.planes.held) <= e.planes.all
 	isMissed := n.isMissingMember() && !e.Restoring
 
 	switch {
 	case isMissed && othersLackMajority:
-		return HoldBlocksQuorum
+		return causes.HoldBlocksQuorum
 	case n.Job != NoJob:
-		return HoldBlocksJob
+		return causes.HoldBlocksJob
 	case n.isDown(), n.Reach == Unhealthy, n.StaleEtcd != "":
-		return OnHold
+		return causes.OnHold
 	}
 
 	return ""
 }
 
-func (e examination) findCauseOfSilent(n Node) Cause {
+func (e examination) findCauseOfSilent(n Node) causes.Cause {
 	switch {
 	case n.WipedBy != "" && n.Job == NoJob:
-		return Wiped
+		return causes.Wiped
 	case n.report().Update != "": // some boards are off while their BIOS is written
-		return FirmwareUpdate
+		return causes.FirmwareUpdate
 	case n.Power == Off:
-		return PoweredOff
+		return causes.PoweredOff
 	case n.isInPOST() && (n.isStuckInPOST() || !n.Starting):
-		return InPOST
+		return causes.InPOST
 	case n.BMCKey != "" && !n.Heartbeat: // a node that runs needs no BMC
-		return BMCKey
+		return causes.BMCKey
 	case len(n.OldMACs) > 0 && !n.Heartbeat:
-		return OldMAC
+		return causes.OldMAC
 	case n.Starting:
-		return Starting
+		return causes.Starting
 	case n.Reach == Isolated && !e.hasOutage:
-		return NoNetwork
+		return causes.NoNetwork
 	case e.acceptsNetworkBoot(n):
-		return UpgradeNotBooted
+		return causes.UpgradeNotBooted
 	case n.Heartbeat:
-		return TalosUnreachable
+		return causes.TalosUnreachable
 	case n.Power == PowerUnknown:
-		return NoPowerState
+		return causes.NoPowerState
 	}
 
-	return NoResponse
+	return causes.NoResponse
 }
 
 // isQuorumExplained reports whether a cause before NoQuorum has a control plane.
-func (e examination) isQuorumExplained(byCause map[Cause][]Node) bool {
-	earlier := urgentCauses[:slices.Index(urgentCauses, NoQuorum)]
+func (e examination) isQuorumExplained(byCause map[causes.Cause][]Node) bool {
+	all := causes.All()
+	earlier := all[slices.Index(all, causes.HoldBlocksQuorum):slices.Index(all, causes.NoQuorum)]
 
-	return slices.ContainsFunc(earlier, func(c Cause) bool {
+	return slices.ContainsFunc(earlier, func(c causes.Cause) bool {
 		return slices.ContainsFunc(byCause[c], func(n Node) bool {
-			return n.isMissingMember() || n.ControlPlane && (n.stall().HasCause() || c == NoTimeSync)
+			return n.isMissingMember() || n.ControlPlane && (n.stall().HasCause() || c == causes.NoTimeSync)
 		})
 	})
 }
 
 // attributeSilenceToQuorum keeps workers that are silent for no known reason from hiding a lost quorum. After a boot, their
 // Talos API waits for a certificate from a control plane (Talos: controllers/secrets/api.go).
-func attributeSilenceToQuorum(byCause map[Cause][]Node) {
-	if len(byCause[NoQuorum]) == 0 {
+func attributeSilenceToQuorum(byCause map[causes.Cause][]Node) {
+	if len(byCause[causes.NoQuorum]) == 0 {
 		return
 	}
 
-	for _, cause := range []Cause{NoPowerState, NoResponse} {
-		byCause[NoQuorum] = append(byCause[NoQuorum], byCause[cause]...)
+	for _, cause := range []causes.Cause{causes.NoPowerState, causes.NoResponse} {
+		byCause[causes.NoQuorum] = append(byCause[causes.NoQuorum], byCause[cause]...)
 		delete(byCause, cause)
 	}
 }
 
 // groupByCommand keeps the nodes of a cause together, unless its command is for one machine.
-func groupByCommand(cause Cause, nodes []Node) [][]Node {
-	if cause == InPOST {
+func groupByCommand(cause causes.Cause, nodes []Node) [][]Node {
+	if cause == causes.InPOST {
 		return splitByWait(nodes, func(n Node) bool { return !n.isStuckInPOST() })
 	}
 
-	if cause == TalosUnreachable {
+	if cause == causes.TalosUnreachable {
 		return splitByWait(nodes, func(n Node) bool { return n.PortClosed })
 	}
 
 	size := max(len(nodes), 1)
-	if slices.Contains([]Cause{UpgradeNotBooted, StaleEtcd, Wiped, NewHardware, OldMAC}, cause) {
+	if slices.Contains([]causes.Cause{causes.UpgradeNotBooted, causes.StaleEtcd, causes.Wiped, causes.NewHardware, causes.OldMAC}, cause) {
 		size = 1
 	}
 

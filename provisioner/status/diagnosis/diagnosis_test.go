@@ -11,6 +11,8 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/bmc/bmcreport"
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/causes"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
@@ -54,23 +56,23 @@ var (
 		{},
 		{Reach: diagnosis.Silent},
 		{Reach: diagnosis.Isolated, Power: diagnosis.On},
-		{Reach: diagnosis.Silent, Power: diagnosis.On, MachineFacts: diagnosis.MachineFacts{Starting: true}},
-		{Reach: diagnosis.Silent, Power: diagnosis.On, MachineFacts: diagnosis.MachineFacts{Fallback: "v1.13.9"}},
-		{Reach: diagnosis.Silent, Power: diagnosis.Off, MachineFacts: diagnosis.MachineFacts{WipedBy: "r1"}},
+		{Reach: diagnosis.Silent, Power: diagnosis.On, MachineFacts: api.MachineFacts{Starting: true}},
+		{Reach: diagnosis.Silent, Power: diagnosis.On, MachineFacts: api.MachineFacts{Fallback: "v1.13.9"}},
+		{Reach: diagnosis.Silent, Power: diagnosis.Off, MachineFacts: api.MachineFacts{WipedBy: "r1"}},
 		{Reach: diagnosis.Silent, Power: diagnosis.Off, Job: diagnosis.Owns},
-		{Reach: diagnosis.Foreign, MachineFacts: diagnosis.MachineFacts{SameName: true}},
-		{Reach: diagnosis.Silent, Power: diagnosis.Off, MachineFacts: diagnosis.MachineFacts{Swapped: "it has another serial"}},
-		{Reach: diagnosis.Foreign, Hold: hold, MachineFacts: diagnosis.MachineFacts{SameName: true}},
+		{Reach: diagnosis.Foreign, MachineFacts: api.MachineFacts{SameName: true}},
+		{Reach: diagnosis.Silent, Power: diagnosis.Off, MachineFacts: api.MachineFacts{Swapped: "it has another serial"}},
+		{Reach: diagnosis.Foreign, Hold: hold, MachineFacts: api.MachineFacts{SameName: true}},
 		{Reach: diagnosis.Healthy, Power: diagnosis.On, Hold: hold, Job: diagnosis.Needs},
 	}
 )
 
 func reporting(r bmcreport.Reading) node {
-	return node{Reach: diagnosis.Silent, Power: diagnosis.On, MachineFacts: diagnosis.MachineFacts{Report: &r}}
+	return node{Reach: diagnosis.Silent, Power: diagnosis.On, MachineFacts: api.MachineFacts{Report: &r}}
 }
 
 func stalling(s machinestatus.Stall) node {
-	return node{Reach: diagnosis.Unhealthy, Power: diagnosis.On, MachineFacts: diagnosis.MachineFacts{Stall: &s}}
+	return node{Reach: diagnosis.Unhealthy, Power: diagnosis.On, MachineFacts: api.MachineFacts{Stall: &s}}
 }
 
 func runsEtcd(n node) bool {
@@ -81,7 +83,7 @@ func isVoter(n node) bool { return n.ControlPlane && n.StaleEtcd == "" }
 
 // describeCluster makes the first three nodes control planes, and gives etcd a leader if most of its members run.
 func describeCluster(nodes ...node) diagnosis.Facts {
-	f := diagnosis.Facts{Cluster: "prod", Nodes: nodes, Quorum: diagnosis.QuorumLost}
+	f := diagnosis.Facts{Cluster: "prod", Nodes: nodes, Quorum: api.QuorumLost}
 	var voters, running int
 
 	for i := range f.Nodes {
@@ -100,7 +102,7 @@ func describeCluster(nodes ...node) diagnosis.Facts {
 	}
 
 	if 2*running > voters {
-		f.Quorum = diagnosis.QuorumHeld
+		f.Quorum = api.QuorumHeld
 	}
 
 	return f
@@ -184,7 +186,7 @@ func findRefusal(f diagnosis.Facts, c advice.Command, n node) string {
 	switch {
 	case c.Verb == advice.PowerOn, c.Verb == advice.PowerCycle:
 		action = preflight.Manual | preflight.Start
-	case c.Verb == advice.Remove && (f.Quorum != diagnosis.QuorumHeld || n.Heartbeat):
+	case c.Verb == advice.Remove && (f.Quorum != api.QuorumHeld || n.Heartbeat):
 		return "the Kubernetes API is down, or reports the Node as Ready"
 	case c.Verb == advice.Remove:
 		action = preflight.Remove
@@ -236,7 +238,7 @@ func checkSteps(t *testing.T, f diagnosis.Facts, d diagnosis.Diagnosis) {
 		}
 	}
 
-	hasNoDataToKeep := d.Cause == diagnosis.StaleEtcd || d.Cause == diagnosis.Wiped
+	hasNoDataToKeep := d.Cause == causes.StaleEtcd || d.Cause == causes.Wiped
 	if d.Next.Code == "" || destroysData(d.Next) && !hasNoDataToKeep {
 		t.Fatalf("the next step of %s is %+v", d.Cause, d.Next)
 	}
@@ -246,7 +248,7 @@ func TestI24EveryOfferedStepPassesTheGuardsOfItsCommand(t *testing.T) {
 	t.Parallel()
 
 	count := len(states)
-	found := map[diagnosis.Cause]bool{}
+	found := map[causes.Cause]bool{}
 
 	for i := range 2 * count * count * count * count {
 		f := describeCluster(states[i%count], states[i/count%count], states[i/count/count%count], states[i/count/count/count%count])
@@ -264,8 +266,8 @@ func TestI24EveryOfferedStepPassesTheGuardsOfItsCommand(t *testing.T) {
 		}
 	}
 
-	for _, cause := range diagnosis.Causes() {
-		if cause.IsOfMachines() && cause != diagnosis.OtherMachine && !found[cause] {
+	for _, cause := range causes.All() {
+		if cause.IsOfMachines() && cause != causes.OtherMachine && !found[cause] {
 			t.Errorf("no combination has the cause %s", cause)
 		}
 	}
@@ -275,7 +277,7 @@ func TestI24TheFirstCauseIsTheOneThatTheOthersDependOn(t *testing.T) {
 	t.Parallel()
 
 	type answer struct {
-		Cause   diagnosis.Cause
+		Cause   causes.Cause
 		Next    string
 		Instead []advice.Verb
 	}
@@ -286,99 +288,99 @@ func TestI24TheFirstCauseIsTheOneThatTheOthersDependOn(t *testing.T) {
 	}{
 		"a worker is off": {
 			[]node{healthy, healthy, healthy, off},
-			answer{diagnosis.PoweredOff, "provision bmc power on --cluster prod --node n4", []advice.Verb{advice.Hold, advice.Remove}},
+			answer{causes.PoweredOff, "provision bmc power on --cluster prod --node n4", []advice.Verb{advice.Hold, advice.Remove}},
 		},
 		"two control planes are off": {
 			[]node{unhealthy, off, off, healthy},
-			answer{diagnosis.PoweredOff, "provision bmc power on --cluster prod --node 'n[2-3]'", []advice.Verb{advice.Restore}},
+			answer{causes.PoweredOff, "provision bmc power on --cluster prod --node 'n[2-3]'", []advice.Verb{advice.Restore}},
 		},
 		"a control plane is held for a repair": {
 			[]node{healthy, heldAndDown, healthy, healthy},
-			answer{diagnosis.OnHold, "provision release n2 --cluster prod", []advice.Verb{advice.Discover}},
+			answer{causes.OnHold, "provision release n2 --cluster prod", []advice.Verb{advice.Discover}},
 		},
 		"a repair does not hide an outage": {
 			[]node{healthy, healthy, off, heldAndDown},
-			answer{diagnosis.PoweredOff, "provision bmc power on --cluster prod --node n3", []advice.Verb{advice.Hold, advice.Remove}},
+			answer{causes.PoweredOff, "provision bmc power on --cluster prod --node n3", []advice.Verb{advice.Hold, advice.Remove}},
 		},
 		"only held control planes can bring the quorum back": {
 			[]node{unhealthy, heldAndDown, heldAndDown, off},
-			answer{diagnosis.HoldBlocksQuorum, "provision release 'n[2-3]' --cluster prod", []advice.Verb{advice.Discover}},
+			answer{causes.HoldBlocksQuorum, "provision release 'n[2-3]' --cluster prod", []advice.Verb{advice.Discover}},
 		},
 		"a dead control plane beside a held one": {
 			[]node{unhealthy, silent, heldAndDown, healthy},
-			answer{diagnosis.NoResponse, "provision console n2 --cluster prod", []advice.Verb{advice.PowerCycle, advice.Release}},
+			answer{causes.NoResponse, "provision console n2 --cluster prod", []advice.Verb{advice.PowerCycle, advice.Release}},
 		},
 		"a worker has booted without its disk": {
 			[]node{healthy, healthy, healthy, maintenance},
-			answer{diagnosis.NoConfig, "provision install --cluster prod --node n4", []advice.Verb{advice.Remove}},
+			answer{causes.NoConfig, "provision install --cluster prod --node n4", []advice.Verb{advice.Remove}},
 		},
 		"all control planes have lost their disks": {
 			[]node{maintenance, maintenance, maintenance, healthy},
-			answer{diagnosis.NoQuorum, "provision cluster health prod --timeout 10m", []advice.Verb{advice.ConfigApply, advice.Restore}},
+			answer{causes.NoQuorum, "provision cluster health prod --timeout 10m", []advice.Verb{advice.ConfigApply, advice.Restore}},
 		},
 		"a silent worker does not hide a lost quorum": {
 			[]node{unhealthy, unhealthy, unhealthy, {Reach: diagnosis.Silent}},
-			answer{diagnosis.NoQuorum, "provision cluster health prod --timeout 10m", []advice.Verb{advice.ConfigApply, advice.Restore}},
+			answer{causes.NoQuorum, "provision cluster health prod --timeout 10m", []advice.Verb{advice.ConfigApply, advice.Restore}},
 		},
 		"a Ready worker whose port is closed is awaited": {
 			[]node{healthy, healthy, healthy, withoutAPID},
-			answer{diagnosis.TalosUnreachable, "provision cluster health prod --timeout 10m", []advice.Verb{advice.Console}},
+			answer{causes.TalosUnreachable, "provision cluster health prod --timeout 10m", []advice.Verb{advice.Console}},
 		},
 		"a Ready worker whose packets are dropped is not awaited": {
 			[]node{healthy, healthy, healthy, firewalled},
-			answer{diagnosis.TalosUnreachable, "provision cluster health prod", nil},
+			answer{causes.TalosUnreachable, "provision cluster health prod", nil},
 		},
 		"a worker whose port is closed does not hide one behind a firewall": {
 			[]node{healthy, healthy, healthy, withoutAPID, firewalled},
-			answer{diagnosis.TalosUnreachable, "provision cluster health prod", nil},
+			answer{causes.TalosUnreachable, "provision cluster health prod", nil},
 		},
 		"a control plane that has missed a restore stays off": {
 			[]node{healthy, healthy, stale, healthy},
-			answer{diagnosis.StaleEtcd, "provision install --cluster prod --node n3 --reinstall n3", nil},
+			answer{causes.StaleEtcd, "provision install --cluster prod --node n3 --reinstall n3", nil},
 		},
 		"the BMCs of a silent site have new keys": {
 			[]node{rekeyed, rekeyed, rekeyed, {Reach: diagnosis.Isolated, BMCKey: rekeyed.BMCKey}},
-			answer{diagnosis.BMCKey, "provision inventory discover --cluster prod --node 'n[1-4]' --pin --write", []advice.Verb{advice.Restore}},
+			answer{causes.BMCKey, "provision inventory discover --cluster prod --node 'n[1-4]' --pin --write", []advice.Verb{advice.Restore}},
 		},
 		"a pinned node has a new mainboard": {
 			[]node{healthy, {Reach: diagnosis.Silent, Hold: hold, Pinned: true, Swapped: "it has another UUID"}, healthy, healthy},
-			answer{diagnosis.NewHardware, "provision inventory discover --cluster prod --node n2 --pin --write", nil},
+			answer{causes.NewHardware, "provision inventory discover --cluster prod --node n2 --pin --write", nil},
 		},
 		"a node with an old MAC is not awaited": {
 			[]node{healthy, oldMAC, healthy, healthy},
-			answer{diagnosis.OldMAC, "provision console n2 --cluster prod", []advice.Verb{advice.Install}},
+			answer{causes.OldMAC, "provision console n2 --cluster prod", []advice.Verb{advice.Install}},
 		},
 		"a worker is in its self-test": {
 			[]node{healthy, healthy, healthy, inPOST},
-			answer{diagnosis.InPOST, "provision cluster health prod --timeout 10m", []advice.Verb{advice.Console, advice.PowerCycle, advice.Remove}},
+			answer{causes.InPOST, "provision cluster health prod --timeout 10m", []advice.Verb{advice.Console, advice.PowerCycle, advice.Remove}},
 		},
 		"a power outage in the log does not stop a self-test": {
 			[]node{healthy, healthy, healthy, reporting(bmcreport.Reading{Stage: bmcreport.InPOST, Log: []bmcreport.Entry{{Severity: bmcreport.Critical}}})},
-			answer{diagnosis.InPOST, "provision cluster health prod --timeout 10m", []advice.Verb{advice.Console, advice.PowerCycle, advice.Remove}},
+			answer{causes.InPOST, "provision cluster health prod --timeout 10m", []advice.Verb{advice.Console, advice.PowerCycle, advice.Remove}},
 		},
 		"a failed DIMM gets no power cycle and no reinstallation": {
 			[]node{healthy, healthy, healthy, halted},
-			answer{diagnosis.InPOST, "provision console n4 --cluster prod", []advice.Verb{advice.Hold, advice.Remove}},
+			answer{causes.InPOST, "provision console n4 --cluster prod", []advice.Verb{advice.Hold, advice.Remove}},
 		},
 		"a firmware update is awaited": {
 			[]node{healthy, healthy, healthy, updating},
-			answer{diagnosis.FirmwareUpdate, "provision cluster health prod --timeout 10m", []advice.Verb{advice.Console, advice.PowerCycle}},
+			answer{causes.FirmwareUpdate, "provision cluster health prod --timeout 10m", []advice.Verb{advice.Console, advice.PowerCycle}},
 		},
 		"failed volumes explain a lost quorum": {
 			[]node{unhealthy, atVolume, atVolume, healthy},
-			answer{diagnosis.VolumeFailed, "provision cluster health prod", []advice.Verb{advice.ConfigApply}},
+			answer{causes.VolumeFailed, "provision cluster health prod", []advice.Verb{advice.ConfigApply}},
 		},
 		"a clock that is not in sync explains a lost quorum": {
 			[]node{unhealthy, atClock, atClock, healthy},
-			answer{diagnosis.NoTimeSync, "provision config apply --cluster prod", []advice.Verb{advice.Health}},
+			answer{causes.NoTimeSync, "provision config apply --cluster prod", []advice.Verb{advice.Health}},
 		},
 		"a worker has given up its image": {
 			[]node{healthy, healthy, healthy, atPull},
-			answer{diagnosis.PullFailed, "provision bmc power cycle --cluster prod --node n4", []advice.Verb{advice.ConfigApply}},
+			answer{causes.PullFailed, "provision bmc power cycle --cluster prod --node n4", []advice.Verb{advice.ConfigApply}},
 		},
 		"another machine has the address": {
 			[]node{healthy, healthy, healthy, {Reach: diagnosis.Foreign}},
-			answer{diagnosis.OtherMachine, "provision cluster health prod", nil},
+			answer{causes.OtherMachine, "provision cluster health prod", nil},
 		},
 	} {
 		first := diagnosis.Diagnose(describeCluster(c.nodes...))[0]

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // ReleaseNodes returns the step that ends some holds.
@@ -128,13 +129,13 @@ func (e examination) offerReinstall(nodes []Node) []advice.Step {
 // offerDeadRemoval turns to the held control planes while there is no quorum, which a removal needs.
 func (e examination) offerDeadRemoval(nodes []Node) []advice.Step {
 	held := slices.DeleteFunc(slices.Clone(e.Nodes), func(n Node) bool { return !n.isMissingMember() || n.Hold == nil })
-	if e.Quorum == QuorumLost && len(held) > 0 {
+	if e.Quorum == api.QuorumLost && len(held) > 0 {
 		return offer(nodes, Node.isMissingMember, "will not come back", func(Node) advice.Step {
 			return ReleaseNodes(e.Cluster, listNames(held)).Noting("etcd needs " + fold(held) + " for its quorum")
 		})
 	}
 
-	if e.Quorum == QuorumLost && !e.awaitsBootstrap() {
+	if e.Quorum == api.QuorumLost && !e.awaitsBootstrap() {
 		return offer(nodes, Node.isMissingMember, "is lost for good, and with it the quorum", func(Node) advice.Step { return e.restoreEtcd() })
 	}
 
@@ -144,7 +145,7 @@ func (e examination) offerDeadRemoval(nodes []Node) []advice.Step {
 }
 
 func (e examination) offerHold(nodes []Node, ofOne, ofSeveral string) []advice.Step {
-	if e.Quorum == QuorumLost {
+	if e.Quorum == api.QuorumLost {
 		return nil
 	}
 

@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
-	"github.com/talos-provision/provision/provisioner/daemon/host"
 	"github.com/talos-provision/provision/provisioner/job/live/clients"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
@@ -62,11 +62,11 @@ type Cluster struct {
 	admin    clients.Talos
 	observer *observation.Observer
 	pending  pending.Book
-	accesses *host.Accesses
+	accesses *machineconfig.Accesses
 	// uninstalled are no members, although the inventory wants them installed and has all that they need.
 	uninstalled []member
 	// removed has a warning for each such node that is still on hold after its removal.
-	removed []Finding
+	removed []verdict.Finding
 	// checkedBy is the control plane that was last asked for Talos' health check.
 	checkedBy string
 	// peers is the whole inventory, and omitted are the cluster's nodes that it was not opened with.
@@ -79,7 +79,7 @@ type Cluster struct {
 	// seen and verdict are the results of the last Inspect.
 	seen      verdict.Observation
 	verdict   verdict.Verdict
-	unmanaged []UnmanagedMember
+	unmanaged []api.UnmanagedMember
 	// rotationPass is that of the unfinished rotation in the secrets bundle, or "".
 	rotationPass string
 	// unchecked means that no control plane has run the last Check.
@@ -129,7 +129,7 @@ func Open(name string, nodes []inventory.Node, source machineconfig.Source) (*Cl
 
 // OpenWith is Open with credentials that replace the inventory's, unless they are nil.
 func OpenWith(name string, nodes []inventory.Node, source machineconfig.Source, access *talos.Access) (*Cluster, error) {
-	running := &Cluster{Name: name, accesses: host.NewAccesses(source)}
+	running := &Cluster{Name: name, accesses: machineconfig.NewAccesses(source)}
 	configs, err := running.readConfigs(nodes, source)
 	for i := 0; i < len(nodes) && access == nil && err == nil; i++ {
 		access, err = running.accesses.Of(nodes[i])

@@ -6,14 +6,11 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/unmanaged"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
-
-// UnmanagedMember is a Node or an etcd member that has no file in the inventory.
-type UnmanagedMember = web.UnmanagedMember
 
 // SetPeers names the nodes of the whole inventory. A Cluster that was opened with only some of its nodes then still finds
 // the control planes, and one that was opened with all of them finds its members without a file. Call it before Inspect.
@@ -64,7 +61,7 @@ func (r *Cluster) addOmittedMembers(ctx context.Context, seen verdict.Observatio
 }
 
 // findUnmanaged finds none for a selection, because a node that was not asked may be any member.
-func (r *Cluster) findUnmanaged(ctx context.Context) []UnmanagedMember {
+func (r *Cluster) findUnmanaged(ctx context.Context) []api.UnmanagedMember {
 	if r.peers == nil || len(r.omitted) > 0 {
 		return nil
 	}

@@ -8,26 +8,11 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
-
-// Status is Healthy, Unhealthy or Unknown. Drift is no part of it.
-type Status = verdict.Status
-
-// The values of Status.
-const (
-	Healthy   = verdict.Healthy
-	Unhealthy = verdict.Unhealthy
-	Unknown   = verdict.Unknown
-)
-
-// Finding is one reason why a cluster is not healthy. With the status Healthy, it is a warning.
-type Finding = verdict.Finding
-
-// Database is the size of an etcd member.
-type Database = verdict.Database
 
 // Report is the verdict on a cluster. Its JSON is stable.
 type Report struct {
@@ -36,20 +21,20 @@ type Report struct {
 	Check   Check  `json:"check"`
 	Nodes   []Node `json:"nodes"`
 
-	Status Status `json:"status"`
+	Status verdict.Status `json:"status"`
 	// Drifted means that a node is known to differ from the inventory, or that a member has no file.
-	Drifted      bool                `json:"drifted"`
-	Unmanaged    []UnmanagedMember   `json:"unmanaged,omitempty"`
-	Findings     []Finding           `json:"findings,omitempty"`
-	Etcd         []Database          `json:"etcd,omitempty"`
-	Certificates []talos.Certificate `json:"certificates,omitempty"`
+	Drifted      bool                  `json:"drifted"`
+	Unmanaged    []api.UnmanagedMember `json:"unmanaged,omitempty"`
+	Findings     []verdict.Finding     `json:"findings,omitempty"`
+	Etcd         []verdict.Database    `json:"etcd,omitempty"`
+	Certificates []talos.Certificate   `json:"certificates,omitempty"`
 
 	// Removed has a warning for each node that has left the cluster, and whose file still has install: true.
-	Removed []Finding `json:"removed,omitempty"`
+	Removed []verdict.Finding `json:"removed,omitempty"`
 }
 
 // Status returns the result of the last Inspect.
-func (r *Cluster) Status() Status { return verdict.StatusOf(r.verdict.Findings) }
+func (r *Cluster) Status() verdict.Status { return verdict.StatusOf(r.verdict.Findings) }
 
 // Report returns the verdict that follows from the results of Check and Inspect.
 func (r *Cluster) Report(c Check, nodes []Node) Report {
@@ -57,19 +42,19 @@ func (r *Cluster) Report(c Check, nodes []Node) Report {
 		Cluster: r.Name, Check: c, Nodes: nodes, Findings: slices.Clone(r.verdict.Findings), Etcd: r.verdict.Databases, Certificates: r.verdict.Certificates,
 		Unmanaged: r.unmanaged, Drifted: len(r.unmanaged) > 0 || slices.ContainsFunc(nodes, func(n Node) bool { return len(n.Drift) > 0 }),
 	}
-	if !c.Passed && r.Status() != Unhealthy {
-		f := Finding{Code: "health", Status: Unhealthy, Text: c.Error}
+	if !c.Passed && r.Status() != verdict.Unhealthy {
+		f := verdict.Finding{Code: "health", Status: verdict.Unhealthy, Text: c.Error}
 		if r.checkedBy != "" {
 			f.Hint = advice.Talosctl("health").For(advice.Subject{Host: r.checkedBy}) + " repeats this check"
 		}
 		if r.unchecked {
-			f.Status = Unknown
+			f.Status = verdict.Unknown
 		}
 		report.Findings = append(report.Findings, f)
 	}
 	report.Removed = r.removed
 	report.Status = verdict.StatusOf(report.Findings)
-	report.Healthy = report.Status == Healthy && !report.Drifted && !slices.ContainsFunc(nodes, func(n Node) bool { return len(n.Problems) > 0 })
+	report.Healthy = report.Status == verdict.Healthy && !report.Drifted && !slices.ContainsFunc(nodes, func(n Node) bool { return len(n.Problems) > 0 })
 	return report
 }
 
@@ -84,7 +69,7 @@ type Check struct {
 // found the cluster unhealthy, the check has failed at once.
 func (r *Cluster) Check(ctx context.Context, timeout time.Duration, progress func(string)) (Check, error) {
 	var c Check
-	if i := slices.IndexFunc(r.verdict.Findings, func(f Finding) bool { return f.Status == Unhealthy }); i >= 0 {
+	if i := slices.IndexFunc(r.verdict.Findings, func(f verdict.Finding) bool { return f.Status == verdict.Unhealthy }); i >= 0 {
 		return Check{Error: strings.TrimPrefix(r.verdict.Findings[i].Node+": "+r.verdict.Findings[i].Text, ": ")}, nil
 	}
 	request := talos.HealthRequest{ControlPlanes: r.addresses(true), Workers: r.addresses(false)}
@@ -160,10 +145,10 @@ func (r *Cluster) Inspect(ctx context.Context) []Node {
 
 // explainAbsence adds what the state and the inventory know to the finding about a node that has not answered.
 func (r *Cluster) explainAbsence(n member, observing error) {
-	f := &r.verdict.Findings[slices.IndexFunc(r.verdict.Findings, func(f Finding) bool { return f.Node == n.Name })]
+	f := &r.verdict.Findings[slices.IndexFunc(r.verdict.Findings, func(f verdict.Finding) bool { return f.Node == n.Name })]
 	switch {
 	case observing != nil:
-		f.Status, f.Text, f.Hint = Unknown, "not queried: "+observing.Error(), ""
+		f.Status, f.Text, f.Hint = verdict.Unknown, "not queried: "+observing.Error(), ""
 	case n.machine.Stale() != nil: // another text would suggest a power-on
 		f.Text, f.Hint = n.machine.Stale().Text()+": "+n.machine.Stale().Remedy(n.Cluster, n.Name), ""
 	case n.machine.Host == "":

@@ -9,15 +9,15 @@ import (
 )
 
 // findForeignCordons names what keeps Talos' own check from passing, and may keep a pod from its local volume.
-func (r *Cluster) findForeignCordons() (found []Finding) {
+func (r *Cluster) findForeignCordons() (found []verdict.Finding) {
 	for _, n := range r.seen.Nodes {
 		object := r.objects()[n.Talos.Kubernetes.Name]
 		if !object.Unschedulable || object.Ours {
 			continue
 		}
 
-		found = append(found, Finding{
-			Code: verdict.ForeignCordon, Status: Healthy, Node: n.Name, Text: "somebody else has cordoned it",
+		found = append(found, verdict.Finding{
+			Code: verdict.ForeignCordon, Status: verdict.Healthy, Node: n.Name, Text: "somebody else has cordoned it",
 			Hint: "when it may run pods again, run " + wording.InlineCommand("kubectl", "uncordon", object.Name),
 		})
 	}
@@ -26,7 +26,7 @@ func (r *Cluster) findForeignCordons() (found []Finding) {
 }
 
 // findStorageWarnings shows what a rollout would wait for. It is only a warning, because the nodes themselves are healthy.
-func (r *Cluster) findStorageWarnings(ctx context.Context) []Finding {
+func (r *Cluster) findStorageWarnings(ctx context.Context) []verdict.Finding {
 	if !r.seen.Listed {
 		return nil
 	}
@@ -39,8 +39,8 @@ func (r *Cluster) findStorageWarnings(ctx context.Context) []Finding {
 		return nil
 	}
 
-	return []Finding{{
-		Code: verdict.StorageDegraded, Status: Healthy, Text: storage.DescribeFaults(),
+	return []verdict.Finding{{
+		Code: verdict.StorageDegraded, Status: verdict.Healthy, Text: storage.DescribeFaults(),
 		Hint: "wait until the storage has recovered, or repair it, before a job drains a node",
 	}}
 }

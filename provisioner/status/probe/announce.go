@@ -11,10 +11,10 @@ import (
 
 	"github.com/talos-provision/provision/bmc/bmcreport"
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // ledger has the members of a cluster by name, with what was last announced about each. The name "" stands for the whole
@@ -154,6 +154,6 @@ func (c *cluster) news() (told, *store.Event) {
 	return before, nil
 }
 
-func healthEvent(cluster, message string, h web.NodeHealth) *store.Event {
+func healthEvent(cluster, message string, h api.NodeHealth) *store.Event {
 	return &store.Event{Time: time.Now().UTC(), Cluster: cluster, Health: string(h.Status), Message: message, Error: h.Message, Hint: h.Hint}
 }

@@ -10,19 +10,19 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/clusters"
 	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines/boots"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/diagnosis"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file turns the results of a sweep into the facts of a diagnosis.
 
-func (n *node) describeMachine(power reading) diagnosis.MachineFacts {
-	m := diagnosis.MachineFacts{ControlPlane: n.controlPlane, Install: n.Install, BMC: n.BMC.Address, Starting: power.isStarting()}
+func (n *node) describeMachine(power reading) api.MachineFacts {
+	m := api.MachineFacts{ControlPlane: n.controlPlane, Install: n.Install, BMC: n.BMC.Address, Starting: power.isStarting()}
 	m.Pinned = n.BMC.Fingerprint != ""
 	m.BMCKey = describeUnknownKey(n.BMC, power.err)
 	m.NeverReady = n.known.Installing != nil
@@ -111,7 +111,7 @@ var reaches = map[string]diagnosis.Reach{
 var powers = map[string]diagnosis.Power{string(bmc.On): diagnosis.On, string(bmc.Off): diagnosis.Off}
 
 // DescribeNode returns the facts that the health of a member has. hold may be nil.
-func DescribeNode(name string, h web.NodeHealth, hold *store.Hold) diagnosis.Node {
+func DescribeNode(name string, h api.NodeHealth, hold *store.Hold) diagnosis.Node {
 	n := diagnosis.Node{Name: name, Reach: reaches[h.Reason], Power: powers[h.Power], Detail: h.Detail, MachineFacts: h.Machine}
 	n.ControlPlane = n.ControlPlane || h.Role == "controlplane"
 	n.Since = h.Since
@@ -144,7 +144,7 @@ func (p *Prober) writeDiagnoses(c *cluster) {
 
 	facts := diagnosis.Facts{Cluster: c.name, Quorum: c.findQuorum(), Restoring: p.isRestoreInterrupted(c)}
 	facts.NeedsBackupKey = p.from.NeedsBackupKey
-	facts.HadEtcd = facts.Quorum != diagnosis.QuorumLost || p.hasHadEtcd(c)
+	facts.HadEtcd = facts.Quorum != api.QuorumLost || p.hasHadEtcd(c)
 	byName := make(map[string]*node, len(c.nodes))
 
 	for _, n := range c.nodes {

@@ -18,9 +18,9 @@ import (
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 const interval = 30 * time.Second
@@ -32,8 +32,8 @@ type site struct {
 	file      string
 	nodes     []inventory.Node
 	prober    *Prober
-	health    map[string]web.NodeHealth
-	clusters  []web.ClusterHealth
+	health    map[string]api.NodeHealth
+	clusters  []api.ClusterHealth
 	alarms    []talos.Alarm
 	discovery []talos.ClusterMember
 	events    []string // "node health", since the last call of expect
@@ -102,7 +102,7 @@ func (s *site) change(i int, change func(*talos.Vitals)) {
 func (s *site) restart() {
 	s.prober = &Prober{
 		Store: s.state, Working: func([]store.Node) (map[string]Work, error) { return s.working, nil },
-		Publish: func(health map[string]web.NodeHealth, clusters []web.ClusterHealth) {
+		Publish: func(health map[string]api.NodeHealth, clusters []api.ClusterHealth) {
 			s.health, s.clusters = health, clusters
 		},
 		Tell: func(e store.Event) error {

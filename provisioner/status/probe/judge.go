@@ -9,10 +9,10 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // The reasons. They are part of the API.
@@ -40,7 +40,7 @@ const (
 	reasonIncomplete   = "IncompleteAnswer"
 	reasonNeverSeen    = "NeverSeen"
 	reasonNotInstalled = "NotInstalled"
-	reasonRemoved      = web.ReasonRemoved
+	reasonRemoved      = api.ReasonRemoved
 	reasonJob          = "Job"
 )
 
@@ -79,13 +79,13 @@ var reasons = map[string]struct {
 }
 
 // healthFor returns the health for a reason. The message is the summary, and the detail after a colon.
-func healthFor(reason, detail string) web.NodeHealth {
+func healthFor(reason, detail string) api.NodeHealth {
 	v := reasons[reason]
-	return web.NodeHealth{Status: v.status, Reason: reason, Message: strings.TrimSuffix(v.summary+": "+detail, ": "), Detail: detail}
+	return api.NodeHealth{Status: v.status, Reason: reason, Message: strings.TrimSuffix(v.summary+": "+detail, ": "), Detail: detail}
 }
 
 // Working returns the health of a node that a job has begun to change since its probe.
-func Working(h web.NodeHealth) web.NodeHealth {
+func Working(h api.NodeHealth) api.NodeHealth {
 	working := healthFor(reasonJob, "")
 	h.Status, h.Reason, h.Message, h.Hint, h.Since = working.Status, working.Reason, working.Message, "", time.Time{}
 	h.Detail, h.Restoring = "", false
@@ -93,12 +93,12 @@ func Working(h web.NodeHealth) web.NodeHealth {
 }
 
 // IsOffSince reports whether the BMC has reported a node as off after a time, such as that of the last step of its job.
-func IsOffSince(h web.NodeHealth, t time.Time) bool {
+func IsOffSince(h api.NodeHealth, t time.Time) bool {
 	return h.Reason == reasonPoweredOff && h.PowerSeen.After(t)
 }
 
 // IsNeverSeen reports whether a node is silent, and nothing says whether it is installed.
-func IsNeverSeen(h web.NodeHealth) bool { return h.Reason == reasonNeverSeen && h.Detail == "" }
+func IsNeverSeen(h api.NodeHealth) bool { return h.Reason == reasonNeverSeen && h.Detail == "" }
 
 // Summary returns what all nodes with a reason have in common, or "".
 func Summary(reason string) string { return reasons[reason].summary }
@@ -122,7 +122,7 @@ func (n *node) leftInMaintenance() bool {
 }
 
 // judge concludes the health of each node from the answers of this sweep.
-func (p *Prober) judge() map[string]web.NodeHealth {
+func (p *Prober) judge() map[string]api.NodeHealth {
 	for _, n := range p.nodes {
 		n.notePower(p.bmcs.of(n.ID()))
 		check := p.bmcs.recallHardware(n.ID())
@@ -131,7 +131,7 @@ func (p *Prober) judge() map[string]web.NodeHealth {
 			n.ranWithMACs = n.MACs
 		}
 	}
-	results, blind := make(map[string]web.NodeHealth, len(p.nodes)), p.blind()
+	results, blind := make(map[string]api.NodeHealth, len(p.nodes)), p.blind()
 	for _, c := range p.clusters {
 		c.noteLostEtcd()
 		findings := c.judge()
@@ -183,7 +183,7 @@ func (n *node) notePower(power reading) {
 }
 
 // healthWithoutAnswer takes the remedy for another CA from the verdict.
-func (n *node) healthWithoutAnswer(found []verdict.Finding, power reading, blind bool) web.NodeHealth {
+func (n *node) healthWithoutAnswer(found []verdict.Finding, power reading, blind bool) api.NodeHealth {
 	h := healthFor(n.diagnose(power, blind))
 	if i := slices.IndexFunc(found, func(f verdict.Finding) bool { return f.Code == verdict.WrongCluster }); i >= 0 {
 		h.Hint = found[i].Hint
@@ -192,7 +192,7 @@ func (n *node) healthWithoutAnswer(found []verdict.Finding, power reading, blind
 }
 
 // chooseHint returns the remedy that needs no facts about other nodes.
-func (n *node) chooseHint(h web.NodeHealth) string {
+func (n *node) chooseHint(h api.NodeHealth) string {
 	if h.Reason == reasonNotInstalled && n.Install && n.known.Hold == nil {
 		return "install it with " + advice.Install.Of(n.Cluster, n.Name).Inline()
 	}
@@ -291,7 +291,7 @@ func (n *node) whyNoMember(diagnosis string) (reason, detail string) {
 }
 
 // describe adds to a verdict what the probe has seen.
-func (n *node) describe(h web.NodeHealth, power reading) web.NodeHealth {
+func (n *node) describe(h api.NodeHealth, power reading) api.NodeHealth {
 	h.Member, h.Held = n.member(), n.known.Hold != nil
 	if h.Status != lifecycle.Healthy {
 		h.Machine = n.describeMachine(power)

@@ -17,6 +17,7 @@ import (
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
@@ -24,7 +25,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // With the default interval of 30 s, these limits add up to less than a minute from an outage to its event.
@@ -86,7 +86,7 @@ type Prober struct {
 	Working func([]store.Node) (map[string]Work, error)
 	// Publish gets the health of each node by its ID, and that of each cluster with members. Tell then stores the events,
 	// so that whoever reads one finds the health that it reports. Without Tell, a sweep writes nothing.
-	Publish func(map[string]web.NodeHealth, []web.ClusterHealth)
+	Publish func(map[string]api.NodeHealth, []api.ClusterHealth)
 	Tell    func(store.Event) error
 	// SawEtcd gets the name of a cluster whose etcd has a leader, once after each Follow. It may be nil.
 	SawEtcd func(cluster string) error
@@ -116,7 +116,7 @@ type node struct {
 	// behindBMC is what its BMC has last reported since it fell silent. It outlasts a hold, which keeps the probes off the BMC.
 	behindBMC identity.Facts
 	degraded  time.Time // since when it has been Degraded in each sweep
-	health    web.NodeHealth
+	health    api.NodeHealth
 	// hardware is the last reading that knew its faults.
 	hardware bmcreport.Reading
 	// bmcKey says why the last check of its hardware has not trusted the key of its BMC, or is "".

@@ -3,21 +3,21 @@ package probe
 import (
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/status/diagnosis"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // findQuorum only calls it lost if every control plane is down, or has said that it knows no leader (I14).
-func (c *cluster) findQuorum() diagnosis.Quorum {
+func (c *cluster) findQuorum() api.Quorum {
 	planes := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return !n.controlPlane || !n.health.Member || n.known.Stale != nil })
 
 	switch {
 	case slices.ContainsFunc(planes, (*node).hasLeader):
-		return diagnosis.QuorumHeld
+		return api.QuorumHeld
 	case len(planes) == 0, slices.ContainsFunc(planes, func(n *node) bool { return !n.health.Status.Failing() }):
-		return diagnosis.QuorumUnknown
+		return api.QuorumUnknown
 	}
 
-	return diagnosis.QuorumLost
+	return api.QuorumLost
 }
 
 // noteLostEtcd keeps an interrupted rollout from hiding a control plane that waits for an etcd which no other one has.

@@ -6,17 +6,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/clusters"
 	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/record"
-	"github.com/talos-provision/provision/provisioner/status/diagnosis"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 func TestTheQuorumAndTheHintsFollowTheStateOfEtcd(t *testing.T) {
 	withSite(t, 4, func(s *site) {
-		expect := func(when string, quorum diagnosis.Quorum, restoring ...string) {
+		expect := func(when string, quorum api.Quorum, restoring ...string) {
 			s.t.Helper()
 			s.sweeps(1)
 
@@ -34,22 +34,22 @@ func TestTheQuorumAndTheHintsFollowTheStateOfEtcd(t *testing.T) {
 		for i := range 3 {
 			s.change(i, func(v *talos.Vitals) { v.Role, v.Etcd.State, v.Member.Leader = "controlplane", "Running", 1 })
 		}
-		expect("at first", diagnosis.QuorumHeld)
+		expect("at first", api.QuorumHeld)
 		s.change(1, func(v *talos.Vitals) { v.Etcd.State, v.Member.Leader = "Preparing", 0 })
-		expect("with one member less", diagnosis.QuorumHeld)
+		expect("with one member less", api.QuorumHeld)
 		s.kill(2)
 		s.change(0, func(v *talos.Vitals) { v.Member.Leader = 0 })
-		expect("without a leader", diagnosis.QuorumLost)
+		expect("without a leader", api.QuorumLost)
 		if !s.health["prod/n2"].Machine.ControlPlane {
 			s.t.Error("the silent control plane has lost its role")
 		}
 		s.must(restore.Record{Run: "r1"}.Save(clusters.Registry{State: s.state}, "prod"))
-		expect("after an interrupted restore", diagnosis.QuorumLost, "n0", "n1", "n2")
+		expect("after an interrupted restore", api.QuorumLost, "n0", "n1", "n2")
 		s.working = map[string]Work{"prod/n0": Active, "prod/n1": Active}
-		expect("while the restore runs", diagnosis.QuorumUnknown)
+		expect("while the restore runs", api.QuorumUnknown)
 		s.working = nil
 		s.must(restore.End(clusters.Registry{State: s.state}, "prod"))
-		expect("after it was abandoned", diagnosis.QuorumLost)
+		expect("after it was abandoned", api.QuorumLost)
 	})
 }
 

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Package verdict says what is wrong with a cluster (I23). This file words it for nodes, and allows for jobs and holds.
@@ -130,7 +130,7 @@ func reasonOf(f verdict.Finding) string {
 }
 
 // healthOf returns the health of a node that answers.
-func healthOf(found []verdict.Finding) web.NodeHealth {
+func healthOf(found []verdict.Finding) api.NodeHealth {
 	for _, reason := range precedence {
 		i := slices.IndexFunc(found, func(f verdict.Finding) bool { return reasonOf(f) == reason })
 		if i < 0 {
@@ -151,7 +151,7 @@ func healthOf(found []verdict.Finding) web.NodeHealth {
 }
 
 // clusterHealths returns the verdicts on the clusters that have members. The nodes must have been judged.
-func (p *Prober) clusterHealths() (all []web.ClusterHealth) {
+func (p *Prober) clusterHealths() (all []api.ClusterHealth) {
 	for _, name := range slices.Sorted(maps.Keys(p.clusters)) {
 		if c := p.clusters[name]; slices.ContainsFunc(c.nodes, func(n *node) bool { return n.health.Member }) {
 			all = append(all, c.health())
@@ -160,8 +160,8 @@ func (p *Prober) clusterHealths() (all []web.ClusterHealth) {
 	return all
 }
 
-func (c *cluster) health() web.ClusterHealth {
-	healths := make(map[string]web.NodeHealth, len(c.nodes))
+func (c *cluster) health() api.ClusterHealth {
+	healths := make(map[string]api.NodeHealth, len(c.nodes))
 	for _, n := range c.nodes {
 		healths[n.Name] = n.health
 	}
@@ -184,23 +184,23 @@ func (c *cluster) health() web.ClusterHealth {
 	v.Status = verdict.StatusOf(v.Findings)
 	h := Describe(c.name, v)
 	h.Quorum = c.findQuorum()
-	if h.Status == web.ClusterHealthy && slices.ContainsFunc(c.nodes, func(n *node) bool { return n.working }) {
-		h.Status = web.ClusterProgressing
+	if h.Status == api.ClusterHealthy && slices.ContainsFunc(c.nodes, func(n *node) bool { return n.working }) {
+		h.Status = api.ClusterProgressing
 	}
 	return h
 }
 
 // Describe returns a verdict as the API has it.
-func Describe(cluster string, v verdict.Verdict) web.ClusterHealth {
-	h := web.ClusterHealth{Cluster: cluster, Status: web.ClusterStatus(v.Status), Checked: time.Now().UTC()}
+func Describe(cluster string, v verdict.Verdict) api.ClusterHealth {
+	h := api.ClusterHealth{Cluster: cluster, Status: api.ClusterStatus(v.Status), Checked: time.Now().UTC()}
 	for _, f := range v.Findings {
-		h.Findings = append(h.Findings, web.HealthIssue{Code: string(f.Code), Status: web.ClusterStatus(f.Status), Node: f.Node, Subject: f.Subject, Text: f.Text, Hint: f.Hint})
+		h.Findings = append(h.Findings, api.HealthIssue{Code: string(f.Code), Status: api.ClusterStatus(f.Status), Node: f.Node, Subject: f.Subject, Text: f.Text, Hint: f.Hint})
 	}
 	for _, d := range v.Databases {
-		h.Etcd = append(h.Etcd, web.EtcdSize(d))
+		h.Etcd = append(h.Etcd, api.EtcdSize(d))
 	}
 	for _, c := range v.Certificates {
-		h.Certificates = append(h.Certificates, web.Expiry{Name: c.Name, NotAfter: c.NotAfter.UTC()})
+		h.Certificates = append(h.Certificates, api.Expiry{Name: c.Name, NotAfter: c.NotAfter.UTC()})
 	}
 	return h
 }

@@ -6,34 +6,34 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func TestTheVerdictOnAClusterAllowsForJobsAndForWhatCannotBeSeen(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*site)
-		status web.ClusterStatus
+		status api.ClusterStatus
 		codes  []string
 	}{
-		"nothing":            {func(*site) {}, web.ClusterHealthy, nil},
-		"a worker is down":   {func(s *site) { s.kill(1) }, web.ClusterUnhealthy, []string{"unreachable"}},
-		"a job reboots one":  {func(s *site) { s.kill(0); s.working = map[string]Work{"prod/n0": Active} }, web.ClusterProgressing, nil},
-		"down beside a job":  {func(s *site) { s.kill(1, 2); s.working = map[string]Work{"prod/n2": Active} }, web.ClusterUnhealthy, []string{"unreachable"}},
-		"etcd is full":       {func(s *site) { s.alarms = []talos.Alarm{{MemberID: 1, Type: talos.AlarmNoSpace}} }, web.ClusterUnhealthy, []string{"etcd-alarm"}},
-		"we have no network": {func(s *site) { s.kill(0, 1, 2) }, web.ClusterUnknown, []string{"unreachable", "unreachable", "unreachable"}},
+		"nothing":            {func(*site) {}, api.ClusterHealthy, nil},
+		"a worker is down":   {func(s *site) { s.kill(1) }, api.ClusterUnhealthy, []string{"unreachable"}},
+		"a job reboots one":  {func(s *site) { s.kill(0); s.working = map[string]Work{"prod/n0": Active} }, api.ClusterProgressing, nil},
+		"down beside a job":  {func(s *site) { s.kill(1, 2); s.working = map[string]Work{"prod/n2": Active} }, api.ClusterUnhealthy, []string{"unreachable"}},
+		"etcd is full":       {func(s *site) { s.alarms = []talos.Alarm{{MemberID: 1, Type: talos.AlarmNoSpace}} }, api.ClusterUnhealthy, []string{"etcd-alarm"}},
+		"we have no network": {func(s *site) { s.kill(0, 1, 2) }, api.ClusterUnknown, []string{"unreachable", "unreachable", "unreachable"}},
 		"no credentials": {
-			func(s *site) { s.accessErr = errors.New("sops has no key"); s.restart() }, web.ClusterUnknown, []string{"unreachable", "unreachable", "unreachable"},
+			func(s *site) { s.accessErr = errors.New("sops has no key"); s.restart() }, api.ClusterUnknown, []string{"unreachable", "unreachable", "unreachable"},
 		},
 		"etcd is nearly full": {
-			func(s *site) { s.change(0, func(v *talos.Vitals) { v.EtcdQuota, v.Member.DBSize = 1000, 900 }) }, web.ClusterHealthy, []string{"etcd-size"},
+			func(s *site) { s.change(0, func(v *talos.Vitals) { v.EtcdQuota, v.Member.DBSize = 1000, 900 }) }, api.ClusterHealthy, []string{"etcd-size"},
 		},
 		"a CA expires": {
 			func(s *site) {
 				s.change(0, func(v *talos.Vitals) {
 					v.Certificates = []talos.Certificate{{Name: "etcd-ca", NotAfter: time.Now().Add(time.Hour)}}
 				})
-			}, web.ClusterHealthy, []string{"certificate-expires"},
+			}, api.ClusterHealthy, []string{"certificate-expires"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

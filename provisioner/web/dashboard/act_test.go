@@ -10,8 +10,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/provisioner/web/dashboard"
 )
 
@@ -59,7 +59,7 @@ func TestFormsDoWhatTheySay(t *testing.T) {
 func TestAnUpgradeIsStoppedWhereTheDaemonWorksOnIt(t *testing.T) {
 	t.Parallel()
 	data := ofTwelve()
-	data.Upgrades = []web.UpgradeInfo{
+	data.Upgrades = []api.UpgradeInfo{
 		{ID: "u1", Cluster: "k8s-prod", Target: "v1.14.0", Started: moment, Active: true, By: "token"},
 		{ID: "u2", Cluster: "k8s-stage", Target: "v1.14.0", Started: moment}, // another process runs this upgrade
 	}

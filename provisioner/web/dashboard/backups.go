@@ -3,15 +3,15 @@ package dashboard
 import (
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 var needBackup = needKind{groupFailed, "No backup", ""}
 
 // backup returns the status of a cluster's etcd backups, or the zero one.
-func (s *snapshot) backup(cluster string) web.BackupStatus {
-	if i := slices.IndexFunc(s.backups, func(b web.BackupStatus) bool { return b.Cluster == cluster }); i >= 0 {
+func (s *snapshot) backup(cluster string) api.BackupStatus {
+	if i := slices.IndexFunc(s.backups, func(b api.BackupStatus) bool { return b.Cluster == cluster }); i >= 0 {
 		return s.backups[i]
 	}
-	return web.BackupStatus{}
+	return api.BackupStatus{}
 }

@@ -6,8 +6,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/job/install"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // The sources of facts about a machine, in the order of the table's columns.
@@ -31,7 +30,7 @@ type factRow struct {
 }
 
 // factRows compares everything that is known about a machine.
-func factRows(d web.NodeDetail) []factRow {
+func factRows(d api.NodeDetail) []factRow {
 	var facts [sourceCount]identity.Facts
 	model, arch, version, address := factRow{Name: "Model"}, factRow{Name: "Architecture"}, factRow{Name: "Talos version"}, factRow{Name: "Address"}
 	if i := d.Inventory; i != nil {
@@ -145,7 +144,7 @@ func allOverlap(lists [][]string) bool {
 // evidence is a reason why the machine is, or is not, the one of the node.
 type evidence struct{ Source, Text, Level string }
 
-func evidenceOf(d web.NodeDetail) []evidence {
+func evidenceOf(d api.NodeDetail) []evidence {
 	if d.Inventory == nil {
 		return nil
 	}
@@ -186,7 +185,7 @@ func identifiedBy(key identity.Key, known, reported identity.Facts) evidence {
 		identity.KeyBoardSerial: reported.BoardSerial, identity.KeyUUID: reported.UUID, identity.KeyMAC: strings.Join(reported.MACs, ", "),
 	}
 	switch key {
-	case install.ByBMCAddress:
+	case api.ByBMCAddress:
 		return evidence{"Identified as this node", "by its BMC address only: nothing that the BMC reports was known before", ""}
 	case identity.KeySerial, identity.KeyChassisSerial:
 		return evidence{"Identified as this node", "by its serial " + cmp.Or(known.Serial, reported.Serial), "same"}

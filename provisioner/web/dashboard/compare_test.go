@@ -5,9 +5,8 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
 )
 
@@ -36,7 +35,7 @@ func TestWhatObserversSayIsComparedInWords(t *testing.T) {
 		{"the BMC's address alone", facts("", "", "", ""), facts("A1B2C3", "", "", ""), facts("", "", "", ""), []string{"matched by bmc.address alone"}},
 	} {
 		data := dashboardtest.Data{
-			Fleet: []web.InventoryNode{{Cluster: "c", Node: "n", Facts: tc.inventory}},
+			Fleet: []api.InventoryNode{{Cluster: "c", Node: "n", Facts: tc.inventory}},
 			Nodes: []store.Node{{Cluster: "c", Name: "n", State: "Identified", Facts: tc.bmc}},
 			Boots: map[string]store.Boot{"c/n": {Facts: tc.firmware}},
 		}
@@ -57,7 +56,7 @@ func TestANodesPageSaysByWhatItIsToldFromAllOthers(t *testing.T) {
 		Facts:      identity.Facts{Serial: chassis, BoardSerial: board, UUID: uuid},
 		TalosFacts: identity.Facts{Serial: chassis, UUID: uuid},
 	}
-	fleet := []web.InventoryNode{{Cluster: "c", Node: "n", Facts: identity.Facts{Serial: chassis}}}
+	fleet := []api.InventoryNode{{Cluster: "c", Node: "n", Facts: identity.Facts{Serial: chassis}}}
 	said := unescaped(words(serve(t, dashboardtest.Data{Fleet: fleet, Nodes: []store.Node{record}}, nil).get("/nodes/c/n")))
 	for _, want := range []string{
 		"Distinguished from all others : by its board serial " + board, "Talos : it is the node's machine: ", "Serial CHS0001 CHS0001 – CHS0001 = equal", "UUID – " + uuid + " – " + uuid + " = equal",
@@ -83,11 +82,11 @@ func TestANodesPageClaimsNoMoreOfAMachineThanIsKnown(t *testing.T) {
 	}{
 		"Identified as this node : by its serial BRD0002":             {identity.KeySerial, identity.Facts{Serial: "BRD0002"}},
 		"Identified as this node : by its serial CHS0001":             {identity.KeySerial, identity.Facts{}},
-		"Identified as this node : by its BMC address only: ":         {install.ByBMCAddress, identity.Facts{}},
+		"Identified as this node : by its BMC address only: ":         {api.ByBMCAddress, identity.Facts{}},
 		"Distinguished from all others : by its board serial BRD0002": {identity.KeyBoardSerial, identity.Facts{BoardSerial: "BRD0002"}},
 	} {
 		data := dashboardtest.Data{
-			Fleet: []web.InventoryNode{{Cluster: "c", Node: "n", Facts: tc.inventory}},
+			Fleet: []api.InventoryNode{{Cluster: "c", Node: "n", Facts: tc.inventory}},
 			Nodes: []store.Node{{Cluster: "c", Name: "n", State: "Maintenance", IdentifiedBy: tc.by, Facts: bmc}},
 		}
 		said := unescaped(words(serve(t, data, nil).get("/nodes/c/n")))
@@ -101,7 +100,7 @@ func TestANodesPageClaimsNoMoreOfAMachineThanIsKnown(t *testing.T) {
 func TestI11EachPageShowsWhoHoldsANode(t *testing.T) {
 	t.Parallel()
 	data := dashboardtest.Data{
-		Fleet: []web.InventoryNode{{Cluster: "c", Node: "n"}, {Cluster: "c", Node: "m"}},
+		Fleet: []api.InventoryNode{{Cluster: "c", Node: "n"}, {Cluster: "c", Node: "m"}},
 		Holds: []store.Hold{{Cluster: "c", Node: "n", Reason: "fans", By: "mei"}},
 	}
 	p := serve(t, data, nil)
@@ -121,9 +120,9 @@ func TestI11EachPageShowsWhoHoldsANode(t *testing.T) {
 
 func TestOnlyCollisionsThatFreezeNodesAreCounted(t *testing.T) {
 	t.Parallel()
-	shared := web.Collision{Key: identity.KeySerial, Value: "S1", Nodes: []string{"c/a", "c/b"}}
-	frozen := web.Collision{Key: identity.KeyUUID, Value: "U1", Nodes: []string{"c/d", "c/e"}, Frozen: []string{"c/d", "c/e"}}
-	for want, collisions := range map[string][]web.Collision{
+	shared := api.Collision{Key: identity.KeySerial, Value: "S1", Nodes: []string{"c/a", "c/b"}}
+	frozen := api.Collision{Key: identity.KeyUUID, Value: "U1", Nodes: []string{"c/d", "c/e"}, Frozen: []string{"c/d", "c/e"}}
+	for want, collisions := range map[string][]api.Collision{
 		`<span id="nav-count-collisions" class="count"></span>`:  {shared},
 		`<span id="nav-count-collisions" class="count">1</span>`: {shared, frozen},
 	} {

@@ -5,16 +5,16 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/api/causes"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/status/backlog"
 	"github.com/talos-provision/provision/provisioner/status/condition"
-	"github.com/talos-provision/provision/provisioner/status/diagnosis"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // clusterCondition is a condition whose commands lead to this daemon.
 type clusterCondition struct {
-	web.Condition
+	api.Condition
 	Sections []section
 	// MayResume shows the button.
 	MayResume bool
@@ -34,7 +34,7 @@ type entry struct {
 // Key returns the id of the element that folds the raw error away.
 func (s section) Key() string { return elementID("e", s.Title) }
 
-func arrangeSections(one web.Condition, c commands) (sections []section) {
+func arrangeSections(one api.Condition, c commands) (sections []section) {
 	for _, arranged := range condition.Arrange(one) {
 		s := section{Section: arranged}
 		for _, e := range arranged.Entries {
@@ -47,12 +47,12 @@ func arrangeSections(one web.Condition, c commands) (sections []section) {
 	return sections
 }
 
-func (s *snapshot) findCondition(cluster string) web.Condition {
-	if i := slices.IndexFunc(s.conditions, func(c web.Condition) bool { return c.Cluster == cluster }); i >= 0 {
+func (s *snapshot) findCondition(cluster string) api.Condition {
+	if i := slices.IndexFunc(s.conditions, func(c api.Condition) bool { return c.Cluster == cluster }); i >= 0 {
 		return s.conditions[i]
 	}
 
-	return web.Condition{Cluster: cluster, Status: web.ConditionUnknown}
+	return api.Condition{Cluster: cluster, Status: api.ConditionUnknown}
 }
 
 func (s *snapshot) condition(cluster string, c commands) clusterCondition {
@@ -61,9 +61,9 @@ func (s *snapshot) condition(cluster string, c commands) clusterCondition {
 	return clusterCondition{Condition: one, Sections: arrangeSections(one, c)}
 }
 
-var conditionGroups = map[web.ConditionStatus]group{
-	web.ConditionReady: groupHealthy, web.ConditionProgressing: groupBusy, web.ConditionUnknown: groupUnknown,
-	web.ConditionBlocked: groupFailed, web.ConditionUnhealthy: groupFailed,
+var conditionGroups = map[api.ConditionStatus]group{
+	api.ConditionReady: groupHealthy, api.ConditionProgressing: groupBusy, api.ConditionUnknown: groupUnknown,
+	api.ConditionBlocked: groupFailed, api.ConditionUnhealthy: groupFailed,
 }
 
 // Outcome returns the status with its colour and symbol.
@@ -76,23 +76,23 @@ func (c clusterCondition) DaemonWork() []string { return backlog.DescribeDaemonW
 
 // blockerKinds has the need for each blocker. Those that it lacks have the rows of their nodes, or are in the table of clusters.
 var blockerKinds = map[string]needKind{
-	web.BlockerRestore: needStopped, web.BlockerRejected: needRefused, web.BlockerRemoval: needStopped, web.BlockerRolloutFailed: needStopped,
-	web.BlockerRolloutStopped: needStopped, web.BlockerSuspended: needSuspended, web.BlockerRolloutBlocked: needBlocked,
-	web.BlockerUnhealthy: needDown, web.BlockerStaleEtcd: needDown, web.BlockerRotation: needPerson, web.BlockerInstallStopped: needStopped,
-	web.BlockerCordoned: needWarning, web.BlockerBackup: needBackup, web.BlockerSettings: needWarning, web.BlockerUnmanaged: needWarning,
+	api.BlockerRestore: needStopped, api.BlockerRejected: needRefused, api.BlockerRemoval: needStopped, api.BlockerRolloutFailed: needStopped,
+	api.BlockerRolloutStopped: needStopped, api.BlockerSuspended: needSuspended, api.BlockerRolloutBlocked: needBlocked,
+	api.BlockerUnhealthy: needDown, api.BlockerStaleEtcd: needDown, api.BlockerRotation: needPerson, api.BlockerInstallStopped: needStopped,
+	api.BlockerCordoned: needWarning, api.BlockerBackup: needBackup, api.BlockerSettings: needWarning, api.BlockerUnmanaged: needWarning,
 }
 
 // causeKinds has the causes whose need is not that of their blocker.
-var causeKinds = map[diagnosis.Cause]needKind{
-	diagnosis.HealthRule: needDegraded, diagnosis.NoQuorum: needDegraded, diagnosis.TalosUnreachable: needDegraded,
-	diagnosis.NoNetwork: needUnprobed, diagnosis.NotInstalled: needPerson, diagnosis.SourceUnreachable: needWarning,
+var causeKinds = map[causes.Cause]needKind{
+	causes.HealthRule: needDegraded, causes.NoQuorum: needDegraded, causes.TalosUnreachable: needDegraded,
+	causes.NoNetwork: needUnprobed, causes.NotInstalled: needPerson, causes.SourceUnreachable: needWarning,
 }
 
 func (l *needList) addBlockers(now *snapshot, c commands) {
 	for _, one := range now.conditions {
 		for i, s := range condition.Arrange(one) {
 			kind := cmp.Or(causeKinds[s.Cause], blockerKinds[s.Code])
-			hasOwnRow := s.Reason == string(rollout.CodeHeld) || s.Cause == diagnosis.InstallFailed // that of the hold, or of the failed nodes
+			hasOwnRow := s.Reason == string(finding.CodeHeld) || s.Cause == causes.InstallFailed // that of the hold, or of the failed nodes
 			if kind == (needKind{}) || hasOwnRow {
 				continue
 			}
@@ -100,7 +100,7 @@ func (l *needList) addBlockers(now *snapshot, c commands) {
 			n := need{Kind: kind, Cause: s.Title, Facts: s.Facts, Steps: advice.BreakLines(s.Step.Text), Since: s.Since, Places: []place{where}, alike: s.Step.Text}
 			n.comesFirst = i == 0 && len(one.Blockers) > 1
 			switch {
-			case s.Code == web.BlockerRejected:
+			case s.Code == api.BlockerRejected:
 				n.Link, n.More = "/inventory", "Show the errors"
 			case s.Run != "":
 				n.Link, n.More = runURL(s.Run), "Its nodes"
@@ -113,8 +113,8 @@ func (l *needList) addBlockers(now *snapshot, c commands) {
 }
 
 // findBlockingRuns returns the stopped or failed runs of some blockers.
-func findBlockingRuns(now *snapshot, blockers []web.Blocker) []runRow {
+func findBlockingRuns(now *snapshot, blockers []api.Blocker) []runRow {
 	return slices.DeleteFunc(runRows(now), func(run runRow) bool {
-		return run.ID == "" || !slices.ContainsFunc(blockers, func(b web.Blocker) bool { return b.Run == run.ID })
+		return run.ID == "" || !slices.ContainsFunc(blockers, func(b api.Blocker) bool { return b.Run == run.ID })
 	})
 }

@@ -19,49 +19,50 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// Controller is what the pages need of the daemon. web.Controller documents the methods.
+// Controller is what the pages need of the daemon. api.Controller documents the methods.
 type Controller interface {
-	Health(ctx context.Context) []web.Check
-	Inventory(ctx context.Context) (web.InventoryInfo, error)
-	FetchInventory(ctx context.Context) (web.InventoryInfo, error)
+	Health(ctx context.Context) []api.Check
+	Inventory(ctx context.Context) (api.InventoryInfo, error)
+	FetchInventory(ctx context.Context) (api.InventoryInfo, error)
 	Reload(ctx context.Context) error
 	Events(ctx context.Context, after uint64, follow bool, visit func(seq uint64, e store.Event) error) error
 
-	Fleet(ctx context.Context, cluster string) ([]web.InventoryNode, error)
+	Fleet(ctx context.Context, cluster string) ([]api.InventoryNode, error)
 	Nodes(ctx context.Context, cluster string) ([]store.Node, error)
-	Statuses(ctx context.Context, cluster string) ([]web.NodeStatus, error)
-	Detail(ctx context.Context, cluster, node string) (web.NodeDetail, error)
+	Statuses(ctx context.Context, cluster string) ([]api.NodeStatus, error)
+	Detail(ctx context.Context, cluster, node string) (api.NodeDetail, error)
 	KernelLog(ctx context.Context, cluster, node string) ([]string, error)
 	Hardware(ctx context.Context, cluster, node string) (bmc.Parts, error)
 	Unknown(ctx context.Context) ([]store.Unknown, error)
-	Collisions(ctx context.Context) ([]web.Collision, error)
+	Collisions(ctx context.Context) ([]api.Collision, error)
 	Holds(ctx context.Context) ([]store.Hold, error)
 	Hold(ctx context.Context, h store.Hold) error
 	Release(ctx context.Context, cluster, node string) error
 
-	Conditions(ctx context.Context, cluster string) ([]web.Condition, error)
-	ClusterHealths(ctx context.Context, cluster string) ([]web.ClusterHealth, error)
-	Comparisons(ctx context.Context) ([]web.Comparison, error)
-	Compare(ctx context.Context, cluster string) (web.Comparison, error)
-	BackupStatuses(ctx context.Context) ([]web.BackupStatus, error)
+	Conditions(ctx context.Context, cluster string) ([]api.Condition, error)
+	ClusterHealths(ctx context.Context, cluster string) ([]api.ClusterHealth, error)
+	Comparisons(ctx context.Context) ([]api.Comparison, error)
+	Compare(ctx context.Context, cluster string) (api.Comparison, error)
+	BackupStatuses(ctx context.Context) ([]api.BackupStatus, error)
 
-	Jobs(ctx context.Context, cluster string) ([]web.Job, error)
+	Jobs(ctx context.Context, cluster string) ([]api.Job, error)
 	History(ctx context.Context, cluster string) ([]store.Past, error)
-	Runs(ctx context.Context) ([]web.RunInfo, error)
-	Upgrades(ctx context.Context) ([]web.UpgradeInfo, error)
+	Runs(ctx context.Context) ([]api.RunInfo, error)
+	Upgrades(ctx context.Context) ([]api.UpgradeInfo, error)
 	StopJob(ctx context.Context, id string) error
 
-	Suspensions(ctx context.Context) ([]web.Suspension, error)
-	PlanResume(ctx context.Context, cluster string) (web.Resumption, error)
-	CleanUp(ctx context.Context, cluster string) (web.Cleanup, error)
-	Resume(ctx context.Context, cluster string) ([]web.Suspension, error)
-	StartUpgrade(ctx context.Context, r web.UpgradeRequest) (web.UpgradeInfo, error)
-	// SummarizeUpgrade is web.Controller.PlanUpgrade for a page. A plan that cannot be started is an error.
-	SummarizeUpgrade(ctx context.Context, r web.UpgradeRequest) (summary web.Rollout, digest string, err error)
+	Suspensions(ctx context.Context) ([]api.Suspension, error)
+	PlanResume(ctx context.Context, cluster string) (api.Resumption, error)
+	CleanUp(ctx context.Context, cluster string) (api.Cleanup, error)
+	Resume(ctx context.Context, cluster string) ([]api.Suspension, error)
+	StartUpgrade(ctx context.Context, r api.UpgradeRequest) (api.UpgradeInfo, error)
+	// SummarizeUpgrade is api.Controller.PlanUpgrade for a page. A plan that cannot be started is an error.
+	SummarizeUpgrade(ctx context.Context, r api.UpgradeRequest) (summary api.Rollout, digest string, err error)
 }
 
 // Viewer is the person who looks at a page.
@@ -121,7 +122,7 @@ func (o Options) withDefaults() Options {
 }
 
 func viewerOf(ctx context.Context) Viewer {
-	return Viewer{Name: web.Caller(ctx), MayAct: web.MayAct(ctx), SignedIn: web.SignedIn(ctx), LoginError: web.LoginError(ctx)}
+	return Viewer{Name: api.Caller(ctx), MayAct: web.MayAct(ctx), SignedIn: web.SignedIn(ctx), LoginError: web.LoginError(ctx)}
 }
 
 // site serves the pages.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // maxListed limits each list of a comparison, because a thousand nodes may differ.
@@ -44,7 +44,7 @@ type drift struct {
 	// Pending are the config keys that are stored, and have had no effect yet.
 	Pending listed[driftChange]
 	// Unmanaged is empty for one node.
-	Unmanaged listed[web.UnmanagedMember]
+	Unmanaged listed[api.UnmanagedMember]
 }
 
 // driftRollout is a change that nodes need.
@@ -69,11 +69,11 @@ func driftOf(now *snapshot, cluster, node string) drift {
 	d.GitIsDown = isGitDown(now.inventory)
 	d.Outdated = now.inventory != nil && (now.inventory.Refused != nil || c.Time.Before(now.inventory.Loaded))
 	changed := func(name string) bool { return cmp.Or(now.node(cluster, name), &nodeRow{}).Sync.Changed }
-	d.Synced = cmp.Or(now.node(cluster, node), &nodeRow{}).Sync.Status == web.Synced
+	d.Synced = cmp.Or(now.node(cluster, node), &nodeRow{}).Sync.Status == api.Synced
 	d.Stale = !c.Time.IsZero() && c.Stale(now.time) || changed(node) ||
-		node == "" && slices.ContainsFunc(c.Running, func(n web.RunningNode) bool { return changed(n.Node) })
+		node == "" && slices.ContainsFunc(c.Running, func(n api.RunningNode) bool { return changed(n.Node) })
 	for _, r := range c.Rollouts {
-		nodes := slices.DeleteFunc(slices.Clone(r.Nodes), func(n web.RolloutNode) bool { return node != "" && n.Node != node || changed(n.Node) })
+		nodes := slices.DeleteFunc(slices.Clone(r.Nodes), func(n api.RolloutNode) bool { return node != "" && n.Node != node || changed(n.Node) })
 		if len(nodes) == 0 {
 			continue
 		}
@@ -88,11 +88,11 @@ func driftOf(now *snapshot, cluster, node string) drift {
 			Changes: changesOf(nodes), Obstacles: listOf(r.Obstacles), Notes: listOf(r.Notes),
 		})
 	}
-	var keys []web.RolloutNode
+	var keys []api.RolloutNode
 	for _, n := range c.Pending {
 		for _, key := range n.Keys {
 			if node == "" || n.Node == node {
-				keys = append(keys, web.RolloutNode{Node: n.Node, Change: key.String()})
+				keys = append(keys, api.RolloutNode{Node: n.Node, Change: key.String()})
 			}
 		}
 	}
@@ -105,22 +105,22 @@ func driftOf(now *snapshot, cluster, node string) drift {
 }
 
 // isGitDown reports whether the daemon's last fetch has failed. It has then refused no commit.
-func isGitDown(info *web.InventoryInfo) bool {
+func isGitDown(info *api.InventoryInfo) bool {
 	return info != nil && info.Refused != nil && info.Refused.Reason == string(source.Unreachable)
 }
 
 // changesOf puts the nodes with the same difference together.
-func changesOf(nodes []web.RolloutNode) listed[driftChange] {
+func changesOf(nodes []api.RolloutNode) listed[driftChange] {
 	var changes []driftChange
-	names := map[web.RolloutNode][]string{}
+	names := map[api.RolloutNode][]string{}
 	for _, n := range nodes {
-		alike := web.RolloutNode{Change: n.Change, Reboots: n.Reboots}
+		alike := api.RolloutNode{Change: n.Change, Reboots: n.Reboots}
 		if names[alike] = append(names[alike], n.Node); len(names[alike]) == 1 {
 			changes = append(changes, driftChange{Text: n.Change, Reboots: n.Reboots})
 		}
 	}
 	for i, c := range changes {
-		changes[i].Nodes = listOf(names[web.RolloutNode{Change: c.Text, Reboots: c.Reboots}])
+		changes[i].Nodes = listOf(names[api.RolloutNode{Change: c.Text, Reboots: c.Reboots}])
 	}
 	return listOf(changes)
 }

@@ -5,16 +5,16 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
 )
 
-func drifted() web.Comparison {
-	return web.Comparison{Cluster: "k8s-prod", Time: moment, Nodes: 6, Unknown: []string{"node-06 did not answer"}, Rollouts: []web.Rollout{
-		{Kind: "talos", Target: "v1.14.1", Obstacles: []string{"etcd would lose its quorum"}, Nodes: []web.RolloutNode{{Node: "node-01", Change: "v1.13.9 -> v1.14.1", Reboots: 1}}},
-		{Kind: "config", Nodes: []web.RolloutNode{{Node: "node-01", Change: "machine.sysctls"}, {Node: "node-02", Change: "machine.sysctls"}}},
+func drifted() api.Comparison {
+	return api.Comparison{Cluster: "k8s-prod", Time: moment, Nodes: 6, Unknown: []string{"node-06 did not answer"}, Rollouts: []api.Rollout{
+		{Kind: "talos", Target: "v1.14.1", Obstacles: []string{"etcd would lose its quorum"}, Nodes: []api.RolloutNode{{Node: "node-01", Change: "v1.13.9 -> v1.14.1", Reboots: 1}}},
+		{Kind: "config", Nodes: []api.RolloutNode{{Node: "node-01", Change: "machine.sysctls"}, {Node: "node-02", Change: "machine.sysctls"}}},
 	}}
 }
 
@@ -32,7 +32,7 @@ func (p *pages) says(path string, wanted ...string) string {
 func TestDriftIsShownForAClusterAndForEachNode(t *testing.T) {
 	t.Parallel()
 	data := ofTwelve()
-	data.Comparisons = []web.Comparison{drifted()}
+	data.Comparisons = []api.Comparison{drifted()}
 	p := serve(t, data, nil)
 	p.says("/", "2 nodes out of sync", "not compared with git")
 	p.says("/clusters/k8s-prod", "node-01 v1.13.9 -> v1.14.1 needs a reboot", "node-01 node-02 machine.sysctls no reboot", "lose its quorum", "node-06 did not answer", "compared at 2026-11-30 21:30:00")
@@ -45,7 +45,7 @@ func TestDriftIsShownForAClusterAndForEachNode(t *testing.T) {
 func TestI21AClusterWithAPendingKeyDoesNotEqualGit(t *testing.T) {
 	t.Parallel()
 	data, key := ofTwelve(), machineconfig.Pending{Path: "machine.install.disk", Effect: machineconfig.EffectReinstall, Needs: "a reinstallation"}
-	data.Comparisons = []web.Comparison{{Cluster: "k8s-prod", Time: moment, Nodes: 6, Pending: []web.PendingNode{{Node: "node-01", Keys: []machineconfig.Pending{key}}}}}
+	data.Comparisons = []api.Comparison{{Cluster: "k8s-prod", Time: moment, Nodes: 6, Pending: []api.PendingNode{{Node: "node-01", Keys: []machineconfig.Pending{key}}}}}
 	p := serve(t, data, nil)
 	p.says("/nodes/k8s-prod/node-01", key.String())
 	all := p.says("/", "effect pending") + p.says("/clusters/k8s-prod", "node-01 "+key.String())
@@ -57,16 +57,16 @@ func TestI21AClusterWithAPendingKeyDoesNotEqualGit(t *testing.T) {
 func TestI14OnlyAClusterThatWasComparedEqualsGit(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		comparison web.Comparison
+		comparison api.Comparison
 		equal      bool
 	}{
-		"all nodes":     {web.Comparison{Cluster: "k8s-prod", Time: moment, Nodes: 6}, true},
-		"no node":       {web.Comparison{Cluster: "k8s-prod", Time: moment}, false},
-		"a silent node": {web.Comparison{Cluster: "k8s-prod", Time: moment, Nodes: 6, Unknown: []string{"node-06 is silent"}}, false},
+		"all nodes":     {api.Comparison{Cluster: "k8s-prod", Time: moment, Nodes: 6}, true},
+		"no node":       {api.Comparison{Cluster: "k8s-prod", Time: moment}, false},
+		"a silent node": {api.Comparison{Cluster: "k8s-prod", Time: moment, Nodes: 6, Unknown: []string{"node-06 is silent"}}, false},
 		"no comparison": {},
 	} {
 		data := ofTwelve()
-		data.Comparisons = []web.Comparison{tt.comparison}
+		data.Comparisons = []api.Comparison{tt.comparison}
 		p := serve(t, data, nil)
 		for _, path := range []string{"/", "/clusters/k8s-prod"} {
 			if got := strings.Contains(p.get(path), "in sync"); got != tt.equal {
@@ -83,7 +83,7 @@ func TestOpenPagesFollowANewComparison(t *testing.T) {
 	for _, f := range streams {
 		f.next()
 	}
-	p.control.Change(func(d *dashboardtest.Data) { d.Comparisons = []web.Comparison{drifted()} }, store.Event{})
+	p.control.Change(func(d *dashboardtest.Data) { d.Comparisons = []api.Comparison{drifted()} }, store.Event{})
 	for _, f := range streams {
 		for m := ""; !strings.Contains(m, "out of sync"); {
 			m = f.news() // it enforces the timeout
@@ -95,9 +95,9 @@ func TestARolloutWithoutAVersionIsNotCalledAnUpgrade(t *testing.T) {
 	t.Parallel()
 	for kind, name := range map[string]string{"reboot": "reboot", "config": "config change"} {
 		data := ofTwelve()
-		data.Upgrades = []web.UpgradeInfo{{
+		data.Upgrades = []api.UpgradeInfo{{
 			ID: "r-1", Cluster: "k8s-prod", Software: kind, Active: true, Started: moment, Stops: []string{""},
-			Nodes: []web.UpgradeNode{{Node: "node-01", State: "Draining", From: "v1.14.1", Since: moment}},
+			Nodes: []api.UpgradeNode{{Node: "node-01", State: "Draining", From: "v1.14.1", Since: moment}},
 		}}
 		data.History = []store.Past{{ID: "r-1", Cluster: "k8s-prod", Upgrade: true, Kind: kind, Started: moment, Outcome: store.PastRunning}}
 		p := serve(t, data, nil)
@@ -111,8 +111,8 @@ func TestARolloutWithoutAVersionIsNotCalledAnUpgrade(t *testing.T) {
 
 func TestAClusterWithAMemberWithoutAFileIsOutOfSync(t *testing.T) {
 	t.Parallel()
-	data, member := ofTwelve(), web.UnmanagedMember{Name: "node-99", Role: "worker", Command: "provision remove node-99 --cluster k8s-prod"}
-	data.Comparisons = []web.Comparison{{Cluster: "k8s-prod", Time: moment, Nodes: 6, Unmanaged: []web.UnmanagedMember{member}}}
+	data, member := ofTwelve(), api.UnmanagedMember{Name: "node-99", Role: "worker", Command: "provision remove node-99 --cluster k8s-prod"}
+	data.Comparisons = []api.Comparison{{Cluster: "k8s-prod", Time: moment, Nodes: 6, Unmanaged: []api.UnmanagedMember{member}}}
 	p := serve(t, data, nil)
 	p.says("/", "out of sync: 1 not in git")
 	p.says("/clusters/k8s-prod", member.Text(), member.Command)
@@ -125,8 +125,8 @@ func TestI14AGitServerThatIsDownIsNotSaidToHaveChanged(t *testing.T) {
 	t.Parallel()
 	for reason, isDown := range map[source.Reason]bool{source.Unreachable: true, source.Invalid: false} {
 		data := ofTwelve()
-		data.Comparisons = []web.Comparison{{Cluster: "k8s-prod", Time: moment, Nodes: 6}}
-		data.Inventory.Refused = &web.Refusal{Reason: string(reason), Time: moment}
+		data.Comparisons = []api.Comparison{{Cluster: "k8s-prod", Time: moment, Nodes: 6}}
+		data.Inventory.Refused = &api.Refusal{Reason: string(reason), Time: moment}
 		p := serve(t, data, nil)
 
 		for _, path := range []string{"/", "/clusters/k8s-prod", "/inventory"} {

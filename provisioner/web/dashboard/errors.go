@@ -6,7 +6,7 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // failure is the data of an error page.
@@ -20,7 +20,7 @@ var headings = map[int]string{
 
 // failureOf returns the status of an error, and what its page says.
 func failureOf(err error) (status int, f failure) {
-	var e *web.Error
+	var e *api.Error
 	switch {
 	case errors.As(err, &e):
 		status, f = e.Status(), failure{Text: e.Message, Hint: e.Hint}
@@ -46,5 +46,5 @@ func (s *site) fail(w http.ResponseWriter, r *http.Request, err error) {
 }
 
 func (s *site) notFound(r *http.Request, _ Viewer) (page, error) {
-	return page{}, &web.Error{Code: web.CodeNotFound, Message: "There is no page at " + sanitize(r.URL.Path, maxText) + ".", Hint: "use the navigation above"}
+	return page{}, &api.Error{Code: api.CodeNotFound, Message: "There is no page at " + sanitize(r.URL.Path, maxText) + ".", Hint: "use the navigation above"}
 }

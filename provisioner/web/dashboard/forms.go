@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -40,7 +41,7 @@ func noticeOf(query url.Values) string {
 }
 
 func errReadOnly() error {
-	return &web.Error{Code: web.CodeForbidden, Message: "Your access is read-only.", Hint: "sign in with the admin token"}
+	return &api.Error{Code: api.CodeForbidden, Message: "Your access is read-only.", Hint: "sign in with the admin token"}
 }
 
 // form accepts a form from a viewer who may act, and redirects to the next page.
@@ -53,7 +54,7 @@ func (s *site) form(handle formHandler) http.Handler {
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, maxForm)
 		if err := r.ParseForm(); err != nil {
-			s.fail(w, r, web.Invalid(errors.New("invalid form"), "reload the page and resubmit the form"))
+			s.fail(w, r, api.Invalid(errors.New("invalid form"), "reload the page and resubmit the form"))
 			return
 		}
 		next, err := handle(r, viewer)
@@ -72,9 +73,9 @@ func (s *site) hold(r *http.Request, v Viewer) (string, error) {
 	reason := strings.TrimSpace(r.PostForm.Get("reason"))
 	switch {
 	case reason == "":
-		return "", web.Invalid(errors.New("a hold needs a reason"), "enter a reason, so that others know why the node is on hold")
+		return "", api.Invalid(errors.New("a hold needs a reason"), "enter a reason, so that others know why the node is on hold")
 	case len([]rune(reason)) > maxReason:
-		return "", web.Invalid(errors.New("the reason is too long"), "use at most 500 characters")
+		return "", api.Invalid(errors.New("the reason is too long"), "use at most 500 characters")
 	}
 	err := s.opts.Control.Hold(r.Context(), store.Hold{Cluster: cluster, Node: node, Reason: reason, By: v.Name, Since: s.opts.Now().UTC()})
 	return nodeURL(cluster, node) + "?done=held", err
@@ -92,7 +93,7 @@ func (s *site) stop(r *http.Request, _ Viewer) (string, error) {
 	case err != nil:
 		return "", err
 	case !job.Active:
-		return "", web.NotFound("this job is not in progress")
+		return "", api.NotFound("this job is not in progress")
 	}
 	notice := "interrupted"
 	if job.Upgrade {
@@ -108,7 +109,7 @@ func (s *site) reload(r *http.Request, _ Viewer) (string, error) {
 }
 
 func (s *site) noForm(*http.Request, Viewer) (string, error) {
-	return "", &web.Error{Code: web.CodeMethod, Message: "This URL does not accept forms."}
+	return "", &api.Error{Code: api.CodeMethod, Message: "This URL does not accept forms."}
 }
 
 // login shows the login page. Package web handles its form, and sets the status after a wrong token.

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/status/condition"
 	"github.com/talos-provision/provision/provisioner/status/probe"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // The groups of nodes by their health.
@@ -35,15 +35,15 @@ func healthOutcome(h lifecycle.Health) outcome {
 	return outcome{cmp.Or(healthGroups[h], groupNew), string(h)}
 }
 
-func syncOutcome(s web.SyncStatus) outcome {
+func syncOutcome(s api.SyncStatus) outcome {
 	switch s {
-	case web.Synced:
+	case api.Synced:
 		return outcome{groupOver, "Synced"}
-	case web.OutOfSync:
+	case api.OutOfSync:
 		return outcome{group{groupHeld.Key, groupHeld.Name, "≠"}, "Out of sync"}
-	case web.SyncPending:
+	case api.SyncPending:
 		return outcome{groupHeld, "Pending"}
-	case web.SyncUnknown:
+	case api.SyncUnknown:
 	}
 	return outcome{groupUnknown, "Unknown"}
 }
@@ -76,7 +76,7 @@ func (n nodeRow) Ailing() bool {
 const powerLifetime = 2 * time.Minute
 
 // seeStatuses gives each node its health and its sync status, and what the probe has seen of its machine.
-func (s *snapshot) seeStatuses(statuses []web.NodeStatus) {
+func (s *snapshot) seeStatuses(statuses []api.NodeStatus) {
 	for _, status := range statuses {
 		if n := s.node(status.Cluster, status.Node); n != nil {
 			h := status.Health
@@ -96,7 +96,7 @@ func (s *snapshot) seeStatuses(statuses []web.NodeStatus) {
 }
 
 // healthNeed returns the need of a member whose health no blocker explains, or the zero need. A hold silences it.
-func (n nodeRow) healthNeed(c web.Condition) need {
+func (n nodeRow) healthNeed(c api.Condition) need {
 	h := n.Health
 	kind := map[lifecycle.Health]needKind{lifecycle.Down: needDown, lifecycle.Degraded: needDegraded, lifecycle.HealthUnknown: needUnprobed}[h.Status]
 	if kind == (needKind{}) || !h.Member || h.Hint == "" || n.Hold != nil || condition.ExplainsHealth(c) && !h.Restoring {

@@ -7,25 +7,25 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/probe"
-	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
 )
 
-func statusOf(node string, h web.NodeHealth) web.NodeStatus {
+func statusOf(node string, h api.NodeHealth) api.NodeStatus {
 	h.Member, h.Checked = true, moment.Add(-5*time.Second)
-	return web.NodeStatus{Cluster: "prod", Node: node, Health: h, Sync: web.NodeSync{Status: web.Synced}}
+	return api.NodeStatus{Cluster: "prod", Node: node, Health: h, Sync: api.NodeSync{Status: api.Synced}}
 }
 
-var poweredOff = web.NodeHealth{Status: lifecycle.Down, Reason: "PoweredOff", Message: "powered off", Hint: "power it on", Power: "Off", PowerSeen: moment}
+var poweredOff = api.NodeHealth{Status: lifecycle.Down, Reason: "PoweredOff", Message: "powered off", Hint: "power it on", Power: "Off", PowerSeen: moment}
 
 func TestAMemberThatIsDownIsTheFirstNeedUnlessItIsHeld(t *testing.T) {
 	t.Parallel()
 	data := prod(store.Node{Name: "n1", State: "Upgraded", Power: "On", PowerSeen: moment.Add(-time.Minute)}, failedFor("power", "n2"))
-	data.Health = []web.Check{{Name: "state", What: "no answer"}}
-	data.Statuses = []web.NodeStatus{statusOf("n1", poweredOff), statusOf("n3", poweredOff)}
+	data.Health = []api.Check{{Name: "state", What: "no answer"}}
+	data.Statuses = []api.NodeStatus{statusOf("n1", poweredOff), statusOf("n3", poweredOff)}
 	data.Holds = []store.Hold{{Cluster: "prod", Node: "n3", Reason: "new memory"}}
 	p := serve(t, data, nil)
 	_, needs, _ := strings.Cut(p.get("/"), `<ul id="needs"`)
@@ -42,16 +42,16 @@ func TestNoControlPlaneIsToBePoweredOnDuringARestore(t *testing.T) {
 	t.Parallel()
 	data, lost := prod(), poweredOff
 	lost.Hint, lost.Restoring = probe.RestoreHint("prod"), true
-	data.Statuses = []web.NodeStatus{statusOf("n1", poweredOff), statusOf("n2", lost)}
+	data.Statuses = []api.NodeStatus{statusOf("n1", poweredOff), statusOf("n2", lost)}
 	serve(t, data, nil).says("/", "provision cluster restore prod", "provision bmc power on --cluster prod --node n1 Copy")
 }
 
 func TestNeitherAPowerOnNorAResumeIsAdvisedAgainstARestore(t *testing.T) {
 	t.Parallel()
 	data, stale := prod(), poweredOff
-	stale.Reason, stale.Hint = "StaleEtcdData", web.StaleMachine{Cluster: "prod", Node: "n1"}.Remedy()
-	data.Statuses = []web.NodeStatus{statusOf("n1", stale)}
-	data.Suspensions = []web.Suspension{{Cluster: "prod", Cause: "suspend", Since: moment, Restoring: true}}
+	stale.Reason, stale.Hint = "StaleEtcdData", api.StaleMachine{Cluster: "prod", Node: "n1"}.Remedy()
+	data.Statuses = []api.NodeStatus{statusOf("n1", stale)}
+	data.Suspensions = []api.Suspension{{Cluster: "prod", Cause: "suspend", Since: moment, Restoring: true}}
 	said := serve(t, data, nil).says("/", "--reinstall n1", "provision cluster restore prod Copy")
 	if strings.Contains(said, "power on") || strings.Contains(said, "provision resume") {
 		t.Errorf("the first page says: %s", said)
@@ -79,8 +79,8 @@ func TestOnlyAProbeMakesANodeGreen(t *testing.T) {
 		return store.Node{Name: node, State: state, Message: state + " by its job", Since: moment}
 	}
 	data := prod(done("n1", "Ready"), done("n2", "Upgraded"), done("n3", "Upgraded"))
-	healthy := web.NodeHealth{Status: lifecycle.Healthy}
-	data.Statuses = []web.NodeStatus{statusOf("n1", healthy), statusOf("n2", healthy)}
+	healthy := api.NodeHealth{Status: lifecycle.Healthy}
+	data.Statuses = []api.NodeStatus{statusOf("n1", healthy), statusOf("n2", healthy)}
 	p := serve(t, data, nil)
 	if rows := found(`</a></th>(<td.*?)</tr>`, p.get("/nodes")); rows[0] != rows[1] {
 		t.Errorf("healthy nodes look different by their last jobs:\n%s\n%s", rows[0], rows[1])
@@ -95,11 +95,11 @@ func TestThePageOfANodeHasOneVersionDuringItsUpgrade(t *testing.T) {
 	t.Parallel()
 	data := prod(store.Node{Name: "n1", State: "Verifying", TalosVersion: "v1.14.1", Since: moment})
 	data.Fleet[0].TalosVersion = "v1.14.2"
-	data.Comparisons = []web.Comparison{{Cluster: "prod", Time: moment.Add(-time.Minute), Nodes: 2, Rollouts: []web.Rollout{{
-		Kind: "talos", Target: "v1.14.2", Nodes: []web.RolloutNode{{Node: "n1", Change: "Talos v1.14.1 -> v1.14.2"}, {Node: "n2", Change: "Talos v1.14.1 -> v1.14.2"}},
+	data.Comparisons = []api.Comparison{{Cluster: "prod", Time: moment.Add(-time.Minute), Nodes: 2, Rollouts: []api.Rollout{{
+		Kind: "talos", Target: "v1.14.2", Nodes: []api.RolloutNode{{Node: "n1", Change: "Talos v1.14.1 -> v1.14.2"}, {Node: "n2", Change: "Talos v1.14.1 -> v1.14.2"}},
 	}}}}
-	data.Statuses = []web.NodeStatus{statusOf("n1", web.NodeHealth{Status: lifecycle.Progressing, TalosVersion: "v1.14.2"})}
-	data.Statuses[0].Sync = web.NodeSync{Status: web.SyncUnknown, Changed: true}
+	data.Statuses = []api.NodeStatus{statusOf("n1", api.NodeHealth{Status: lifecycle.Progressing, TalosVersion: "v1.14.2"})}
+	data.Statuses[0].Sync = api.NodeSync{Status: api.SyncUnknown, Changed: true}
 	p := serve(t, data, nil)
 	if said := p.says("/nodes/prod/n1", "Talos v1.14.2"); strings.Contains(said, "v1.14.1") {
 		t.Errorf("the page still has the old version: %s", said)
@@ -110,14 +110,14 @@ func TestThePageOfANodeHasOneVersionDuringItsUpgrade(t *testing.T) {
 func TestAnOldComparisonDoesNotEqualGit(t *testing.T) {
 	t.Parallel()
 	data := prod()
-	data.Comparisons = []web.Comparison{{Cluster: "prod", Time: moment.Add(-time.Hour), Nodes: 6}}
+	data.Comparisons = []api.Comparison{{Cluster: "prod", Time: moment.Add(-time.Hour), Nodes: 6}}
 	serve(t, data, nil).says("/", "unknown: the comparison is out of date")
 }
 
 func TestAHealthyNodeWithAFailedJobDoesNotLookDownInTheBar(t *testing.T) {
 	t.Parallel()
 	data := prod(failedFor("power", "n1"))
-	data.Statuses = []web.NodeStatus{statusOf("n1", web.NodeHealth{Status: lifecycle.Healthy})}
+	data.Statuses = []api.NodeStatus{statusOf("n1", api.NodeHealth{Status: lifecycle.Healthy})}
 	page := serve(t, data, nil).get("/nodes?show=failed")
 	if got := found(`<rect class="b-(.*?)"`, page); !cmp.Equal(got, []string{"none", "job-failed"}) {
 		t.Errorf("the bar has the colours %q", got)
@@ -126,16 +126,16 @@ func TestAHealthyNodeWithAFailedJobDoesNotLookDownInTheBar(t *testing.T) {
 
 func TestTheFirstPageHasTheVerdictOnAClusterAndWhatNoNodeShows(t *testing.T) {
 	t.Parallel()
-	crowded := func(node string) web.HealthIssue {
-		return web.HealthIssue{Code: "etcd-size", Status: web.ClusterHealthy, Node: node, Text: "nearly full", Hint: "run `provision cluster defrag prod`"}
+	crowded := func(node string) api.HealthIssue {
+		return api.HealthIssue{Code: "etcd-size", Status: api.ClusterHealthy, Node: node, Text: "nearly full", Hint: "run `provision cluster defrag prod`"}
 	}
 	data := prod()
-	data.Verdicts = []web.ClusterHealth{{
-		Cluster: "prod", Status: web.ClusterUnhealthy, Etcd: []web.EtcdSize{{Node: "n1", Size: 1800 << 20, InUse: 1 << 30, Quota: 2 << 30}},
-		Findings: []web.HealthIssue{
+	data.Verdicts = []api.ClusterHealth{{
+		Cluster: "prod", Status: api.ClusterUnhealthy, Etcd: []api.EtcdSize{{Node: "n1", Size: 1800 << 20, InUse: 1 << 30, Quota: 2 << 30}},
+		Findings: []api.HealthIssue{
 			crowded("n1"), crowded("n2"),
-			{Code: "node-not-ready", Status: web.ClusterUnhealthy, Node: "n3", Text: "it is not Ready"},
-			{Code: "etcd-members", Status: web.ClusterUnhealthy, Text: "a member too many", Hint: "remove it"},
+			{Code: "node-not-ready", Status: api.ClusterUnhealthy, Node: "n3", Text: "it is not Ready"},
+			{Code: "etcd-members", Status: api.ClusterUnhealthy, Text: "a member too many", Hint: "remove it"},
 		},
 	}}
 	p := serve(t, data, nil)

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // pastRow is a run of any kind in the history of a cluster.
@@ -28,12 +28,12 @@ func (s *site) pastRows(r *http.Request, cluster string) ([]pastRow, error) {
 }
 
 // findJob returns a job of any kind. Its ID is empty if the history has none.
-func (s *site) findJob(r *http.Request, id string) (web.Job, error) {
+func (s *site) findJob(r *http.Request, id string) (api.Job, error) {
 	jobs, err := s.opts.Control.Jobs(r.Context(), "")
-	if i := slices.IndexFunc(jobs, func(j web.Job) bool { return j.ID == id }); i >= 0 {
+	if i := slices.IndexFunc(jobs, func(j api.Job) bool { return j.ID == id }); i >= 0 {
 		return jobs[i], nil
 	}
-	return web.Job{}, err
+	return api.Job{}, err
 }
 
 // pastData is the data of the page of a run of which only the history and the events tell.
@@ -44,7 +44,7 @@ type pastData struct {
 	MayStop bool
 }
 
-func (s *site) past(r *http.Request, job web.Job, v Viewer) (page, error) {
+func (s *site) past(r *http.Request, job api.Job, v Viewer) (page, error) {
 	run := job.Past
 	log, err := readRunLog(r.Context(), s.opts.Control, run)
 	d := pastData{pastRow{Past: run}, log, job.Active && v.MayAct}

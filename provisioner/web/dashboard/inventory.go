@@ -3,11 +3,11 @@ package dashboard
 import (
 	"net/http"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 type inventoryData struct {
-	*web.InventoryInfo
+	*api.InventoryInfo
 	Viewer Viewer
 }
 

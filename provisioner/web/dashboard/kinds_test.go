@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func TestEachKindOfRolloutIsShownInItsOwnWords(t *testing.T) {
@@ -18,7 +18,7 @@ func TestEachKindOfRolloutIsShownInItsOwnWords(t *testing.T) {
 			data.Events = []store.Event{{Cluster: "k8s-prod", Node: "node-001", Run: "r", State: "Upgraded", Time: moment}}
 			data.Upgrades, data.History = nil, nil
 			if latest {
-				data.Upgrades = []web.UpgradeInfo{{ID: "r", Cluster: "k8s-prod", Software: kind, Nodes: []web.UpgradeNode{{Node: "node-001", State: "Upgraded"}}}}
+				data.Upgrades = []api.UpgradeInfo{{ID: "r", Cluster: "k8s-prod", Software: kind, Nodes: []api.UpgradeNode{{Node: "node-001", State: "Upgraded"}}}}
 			} else {
 				data.History = []store.Past{{ID: "r", Cluster: "k8s-prod", Upgrade: true, Kind: kind, Outcome: store.PastDone}}
 			}
@@ -35,7 +35,7 @@ func TestEachKindOfRolloutIsShownInItsOwnWords(t *testing.T) {
 func TestTheNoticeOfAStoppedRolloutNamesItsKind(t *testing.T) {
 	t.Parallel()
 	data := ofTwelve()
-	data.Upgrades = []web.UpgradeInfo{{ID: "r", Cluster: "k8s-prod", Software: "reboot", Active: true, Nodes: []web.UpgradeNode{{Node: "node-001", State: "Upgraded"}}}}
+	data.Upgrades = []api.UpgradeInfo{{ID: "r", Cluster: "k8s-prod", Software: "reboot", Active: true, Nodes: []api.UpgradeNode{{Node: "node-001", State: "Upgraded"}}}}
 	p := serve(t, data, nil)
 	response, _ := p.do(http.MethodPost, "/runs/r/stop", "")
 	p.says(response.Header.Get("Location"), "how to continue the reboot", "1 rebooted")

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/clock"
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 type captureKey struct{} // of a context's capture
@@ -35,12 +35,12 @@ func liveURL(page *url.URL) string {
 func (s *site) capture(ctx context.Context, url string, since time.Time) (page, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil || r.URL.Host != "" || r.URL.Path == "/live" {
-		return page{}, web.Invalid(errors.New("there is no such page"), "")
+		return page{}, api.Invalid(errors.New("there is no such page"), "")
 	}
-	got := &capture{err: web.NotFound("there is no such page"), since: since}
+	got := &capture{err: api.NotFound("there is no such page"), since: since}
 	s.mux.ServeHTTP(discard{}, r.WithContext(context.WithValue(ctx, captureKey{}, got)))
 	if got.err == nil && len(got.page.parts) == 0 {
-		return page{}, web.NotFound("this page has no updates")
+		return page{}, api.NotFound("this page has no updates")
 	}
 	return got.page, got.err
 }

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/provisioner/web/dashboard"
 	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
 )
@@ -98,7 +98,7 @@ func TestEachPageIsFollowed(t *testing.T) {
 		d.Nodes[0].Since = moment
 		d.Runs[0].States, d.Runs[0].Finished = map[string]int{"Failed": 6}, moment
 		d.Unknown, d.Collisions, d.Inventory.Nodes = d.Unknown[:1], d.Collisions[:1], 77
-		d.Upgrades[0].Nodes = []web.UpgradeNode{{Node: "node-02", State: "Rebooting"}}
+		d.Upgrades[0].Nodes = []api.UpgradeNode{{Node: "node-02", State: "Rebooting"}}
 	}, p.event(0, "Failed", ""))
 	for path, want := range map[string]string{
 		"/": "it burns", "/nodes": "it burns", "/nodes/k8s-prod/node-01": "it burns", "/runs": "finished", "/runs/20261130T203112Z-k8s-prod": "it burns",

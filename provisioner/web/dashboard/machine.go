@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // sighting is a value that was true at a time. No page asks a machine, so the newest one counts.
@@ -56,7 +56,7 @@ func (s *snapshot) seeMachines() {
 	}
 }
 
-func (n *nodeRow) seeRollout(u *web.UpgradeInfo, told web.UpgradeNode) {
+func (n *nodeRow) seeRollout(u *api.UpgradeInfo, told api.UpgradeNode) {
 	if n.record().Run == u.ID {
 		n.Rollout = u
 	}
@@ -115,8 +115,8 @@ func (n nodeRow) toInstall() bool {
 	case n.Record == nil:
 		return n.talos.Value == "" && !n.Health.Member // otherwise it was adopted
 	case state.GivenUp():
-		return r.Cause != "" && r.Cause != string(install.CauseConfigured)
+		return r.Cause != "" && r.Cause != string(api.CauseConfigured)
 	default:
-		return state.Standing() != lifecycle.Done && !install.Ended(*r, install.Goal(r.Goal))
+		return state.Standing() != lifecycle.Done && !install.Ended(*r, api.Goal(r.Goal))
 	}
 }

@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/status/condition"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // addNodes adds what each node needs.
@@ -79,7 +79,7 @@ func (n nodeRow) stateNeed(now *snapshot) need {
 		return need{}
 	case state.GivenUp():
 		return n.failureNeed(now)
-	case state == lifecycle.Installed && install.Ended(*r, install.UntilReady):
+	case state == lifecycle.Installed && install.Ended(*r, api.UntilReady):
 		return need{
 			Kind: needPerson, Cause: "the cluster has no CNI", Places: n.with(n.retry(now)),
 			Remedy: "install one, with the kubeconfig of `provision cluster kubeconfig`; the command then follows the nodes to Ready",
@@ -102,12 +102,12 @@ func (n nodeRow) failureNeed(now *snapshot) need {
 	if r.State == string(lifecycle.Held) {
 		f.Kind = needHeld
 	}
-	switch cause := install.Cause(r.Cause); {
-	case cause == install.CauseHeld:
+	switch cause := api.Cause(r.Cause); {
+	case cause == api.CauseHeld:
 		f.Cause, f.Detail, f.Remedy = "skipped for a hold that has been released", "", "retry them"
 	case cause == "": // a rollout has given it up, and no installation
 		a = action{verb: advice.Plan}
-	case f.Kind == needHeld && cause != install.CauseTooManyFailures:
+	case f.Kind == needHeld && cause != api.CauseTooManyFailures:
 		a = action{verb: advice.Plan, until: a.until}
 	}
 	f.Places = n.with(a)
@@ -122,20 +122,20 @@ func (n nodeRow) retry(now *snapshot) action {
 
 // leftByItsRun reports whether the node's run has ended while the node was on its way.
 func (n nodeRow) leftByItsRun(now *snapshot) bool {
-	return !now.runOf(n).Finished.IsZero() && !install.Ended(*n.record(), install.Goal(n.record().Goal))
+	return !now.runOf(n).Finished.IsZero() && !install.Ended(*n.record(), api.Goal(n.record().Goal))
 }
 
 // runOf returns the run that worked on a node last, or the zero run if the daemon does not list it.
-func (s *snapshot) runOf(n nodeRow) web.RunInfo {
-	if i := slices.IndexFunc(s.runs, func(r web.RunInfo) bool { return r.ID == n.record().Run && r.Cluster == n.Cluster }); i >= 0 {
+func (s *snapshot) runOf(n nodeRow) api.RunInfo {
+	if i := slices.IndexFunc(s.runs, func(r api.RunInfo) bool { return r.ID == n.record().Run && r.Cluster == n.Cluster }); i >= 0 {
 		return s.runs[i]
 	}
-	return web.RunInfo{}
+	return api.RunInfo{}
 }
 
 // installs reports whether a run of the cluster is under way.
 func (s *snapshot) installs(cluster string) bool {
-	return slices.ContainsFunc(s.runs, func(r web.RunInfo) bool { return r.Cluster == cluster && r.Finished.IsZero() })
+	return slices.ContainsFunc(s.runs, func(r api.RunInfo) bool { return r.Cluster == cluster && r.Finished.IsZero() })
 }
 
 // addRuns adds the runs that ended for a reason of their own, such as an image that could not be fetched.

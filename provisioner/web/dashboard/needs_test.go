@@ -9,10 +9,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/provisioner/web/dashboard"
 	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
 )
@@ -21,7 +22,7 @@ import (
 func prod(records ...store.Node) dashboardtest.Data {
 	var data dashboardtest.Data
 	for i := range 6 {
-		data.Fleet = append(data.Fleet, web.InventoryNode{Cluster: "prod", Node: fmt.Sprint("n", i+1), Install: true, BMC: fmt.Sprint("10.0.0.", i+1)})
+		data.Fleet = append(data.Fleet, api.InventoryNode{Cluster: "prod", Node: fmt.Sprint("n", i+1), Install: true, BMC: fmt.Sprint("10.0.0.", i+1)})
 	}
 	for _, r := range records {
 		r.Cluster = "prod"
@@ -64,7 +65,7 @@ func TestI16EachCauseIsOneRowWhoseCommandsKeepTheLimitsOfTheWork(t *testing.T) {
 	limited.Until, limited.MaxFailures, wiped.Reinstall, older.Run = "maintenance", "10%", true, "r0"
 	held := store.Node{Name: "n5", State: "Held", Cause: "already configured", Error: "it runs", Until: "installed"}
 	data := prod(failedFor("no DHCP seen", "n1"), failedFor("no DHCP seen", "n2"), limited, wiped, held, older, failedFor("power", "gone"))
-	data.Runs = []web.RunInfo{{ID: "r0", Cluster: "prod", Until: "configured", Finished: moment}}
+	data.Runs = []api.RunInfo{{ID: "r0", Cluster: "prod", Until: "configured", Finished: moment}}
 	p := serve(t, data, func(o *dashboard.Options) { o.Flags = []string{"--config", "/my site/p.yaml"} })
 	const config = " --config '/my site/p.yaml'"
 	p.needs([]string{"Failed power 3 nodes", "Failed no DHCP seen 3 nodes", "Held already configured"}, []string{
@@ -90,8 +91,8 @@ func TestTheFirstPageBeginsWithFailuresAndHasOneBarForEachCluster(t *testing.T) 
 func TestAFleetThatNeedsNobodySaysSo(t *testing.T) {
 	t.Parallel()
 	data := prod(store.Node{Name: "n1", Run: "r1", State: "Configured", Goal: "configured"})
-	data.Runs = []web.RunInfo{{ID: "r1", Cluster: "prod", Finished: moment}}
-	data.Upgrades = []web.UpgradeInfo{{ID: "u1", Cluster: "prod", Started: moment, Stopped: "the window has closed", Waits: "the next maintenance window"}}
+	data.Runs = []api.RunInfo{{ID: "r1", Cluster: "prod", Finished: moment}}
+	data.Upgrades = []api.UpgradeInfo{{ID: "u1", Cluster: "prod", Started: moment, Stopped: "the window has closed", Waits: "the next maintenance window"}}
 	p := serve(t, data, nil)
 	p.needs(nil, nil)
 	p.says("/", "Nothing needs attention")
@@ -103,7 +104,7 @@ func TestNodesThatWaitForAPersonAreListed(t *testing.T) {
 	forsaken := asking
 	forsaken.Name, forsaken.Run = "n2", "r1" // no run would answer it
 	data := prod(asking, forsaken, store.Node{Name: "n3", State: "Installed", Step: "no-network"})
-	data.Runs = []web.RunInfo{{ID: "r2", Cluster: "prod"}, {ID: "r1", Cluster: "prod", Finished: moment, Stopped: true, Error: "interrupted"}}
+	data.Runs = []api.RunInfo{{ID: "r2", Cluster: "prod"}, {ID: "r1", Cluster: "prod", Finished: moment, Stopped: true, Error: "interrupted"}}
 	p := serve(t, data, nil)
 	p.needs([]string{"Action required no BMC can power the machine on", "Action required the cluster has no CNI", "Held the job was stopped before these nodes were done"},
 		[]string{"provision install --cluster prod --node n3", "provision install --cluster prod --node n2"})
@@ -114,8 +115,8 @@ func TestAHoldIsShownOnce(t *testing.T) {
 	t.Parallel()
 	data := prod(store.Node{Name: "n1", State: "Held", Cause: "held by a person", Error: "alice holds it: new fans", Hint: "release it"})
 	data.Holds = []store.Hold{{Cluster: "prod", Node: "n1", Reason: "new fans", By: "alice"}, {Cluster: "prod", Node: "n2", Reason: "removed", By: "bob", Removed: true}}
-	data.Comparisons = []web.Comparison{blockedBy(rollout.Find(rollout.CodeHeld, "n1", "alice holds it: new fans"))}
-	data.Upgrades = []web.UpgradeInfo{{Cluster: "prod", Waits: "the end of a problem", Blocked: data.Comparisons[0].Rollouts[0].Obstacles[0], Obstacles: data.Comparisons[0].Rollouts[0].Findings}}
+	data.Comparisons = []api.Comparison{blockedBy(finding.Find(finding.CodeHeld, "n1", "alice holds it: new fans"))}
+	data.Upgrades = []api.UpgradeInfo{{Cluster: "prod", Waits: "the end of a problem", Blocked: data.Comparisons[0].Rollouts[0].Obstacles[0], Obstacles: data.Comparisons[0].Rollouts[0].Findings}}
 	p := serve(t, data, nil)
 	p.needs([]string{"On hold new fans (alice)", "On hold removed (bob)"}, []string{"provision release n1 --cluster prod"})
 	data.Comparisons = nil
@@ -130,27 +131,27 @@ func TestAHoldIsShownOnce(t *testing.T) {
 func TestASuspensionIsShownWithItsCauseAndTheCommandThatResumes(t *testing.T) {
 	t.Parallel()
 	data := prod()
-	data.Suspensions = []web.Suspension{{Cluster: "prod", Cause: store.SuspendedByRequest, By: "alice", Reason: "new switches", Since: moment}}
+	data.Suspensions = []api.Suspension{{Cluster: "prod", Cause: store.SuspendedByRequest, By: "alice", Reason: "new switches", Since: moment}}
 	p := serve(t, data, nil)
 	p.needs([]string{"Suspended prod is suspended on request (alice): new switches first seen 0 s ago"}, []string{"provision resume --cluster prod"})
 	p.says("/clusters/prod", "Suspended", "new switches", "next provision resume --cluster prod")
 }
 
 // blockedBy returns the comparison that a daemon makes of a plan with a finding.
-func blockedBy(f rollout.Finding) web.Comparison {
-	r := cluster.Summary(rollout.Plan{Findings: []rollout.Finding{f}})
-	r.Nodes = []web.RolloutNode{{Node: "n1"}, {Node: "n2"}}
-	return web.Comparison{Cluster: "prod", Time: moment, Nodes: 6, Rollouts: []web.Rollout{r}}
+func blockedBy(f finding.Finding) api.Comparison {
+	r := cluster.Summary(rollout.Plan{Findings: []finding.Finding{f}})
+	r.Nodes = []api.RolloutNode{{Node: "n1"}, {Node: "n2"}}
+	return api.Comparison{Cluster: "prod", Time: moment, Nodes: 6, Rollouts: []api.Rollout{r}}
 }
 
 func TestABlockedRolloutIsOneRowWithItsRemedy(t *testing.T) {
 	t.Parallel()
-	f := rollout.Find(rollout.CodeUnreachable, "n4", "it does not answer (twice)")
+	f := finding.Find(finding.CodeUnreachable, "n4", "it does not answer (twice)")
 	data := prod()
-	data.Comparisons = []web.Comparison{blockedBy(f)}
+	data.Comparisons = []api.Comparison{blockedBy(f)}
 	problem := data.Comparisons[0].Rollouts[0].Obstacles[0]
-	data.Upgrades = []web.UpgradeInfo{{Cluster: "prod", Waits: "the end of this problem: " + problem, Blocked: problem, Obstacles: data.Comparisons[0].Rollouts[0].Findings}}
-	data.Health = []web.Check{{Name: "upgrade of prod", OK: true, Warns: true, What: problem}}
+	data.Upgrades = []api.UpgradeInfo{{Cluster: "prod", Waits: "the end of this problem: " + problem, Blocked: problem, Obstacles: data.Comparisons[0].Rollouts[0].Findings}}
+	data.Health = []api.Check{{Name: "upgrade of prod", OK: true, Warns: true, What: problem}}
 	p := serve(t, data, nil)
 	p.needs([]string{"Blocked the upgrade is blocked"}, []string{"provision upgrade --cluster prod --stops"})
 	if said := p.says("/", "n4: it does not answer (twice) What to do: "+f.Hint[:10]); strings.Count(said, "does not answer") != 1 {
@@ -163,9 +164,9 @@ func TestI24EveryPageOfAFailedRolloutHasTheSameCommand(t *testing.T) {
 	const resume = "provision resume --cluster prod"
 	for _, kind := range []string{"", "kubernetes", "config", "reboot"} {
 		data := prod(store.Node{Name: "n1", Run: "u1", State: "Failed", Message: "rolled back", Error: "it runs the old version"})
-		data.Upgrades = []web.UpgradeInfo{{
+		data.Upgrades = []api.UpgradeInfo{{
 			ID: "u1", Cluster: "prod", Software: kind, Started: moment, Stopped: "a node failed",
-			Nodes: []web.UpgradeNode{{Node: "n1", State: "Failed", Message: "rolled back", Error: "it runs the old version", Cordoned: true}},
+			Nodes: []api.UpgradeNode{{Node: "n1", State: "Failed", Message: "rolled back", Error: "it runs the old version", Cordoned: true}},
 		}}
 		p := serve(t, data, nil)
 		if got := found(proposals, p.get("/")); !cmp.Equal(got, []string{resume, resume}) {
@@ -199,7 +200,7 @@ func TestBackticksBecomeCodeOnEveryPage(t *testing.T) {
 	}
 	u := &data.Upgrades[0]
 	u.Stopped, u.Nodes[0].Message, u.Nodes[1].Error, u.Nodes[1].Hint, data.Health[0].What, data.History[0].Error = message, message, message, message, message, message
-	data.Comparisons = []web.Comparison{{Cluster: "k8s-prod", Unknown: []string{message}, Rollouts: []web.Rollout{{Nodes: []web.RolloutNode{{Node: "node-03"}}, Obstacles: []string{message}}}}}
+	data.Comparisons = []api.Comparison{{Cluster: "k8s-prod", Unknown: []string{message}, Rollouts: []api.Rollout{{Nodes: []api.RolloutNode{{Node: "node-03"}}, Obstacles: []string{message}}}}}
 	p := serve(t, data, nil)
 	for _, path := range every {
 		if _, body := p.do("GET", path, ""); strings.Contains(body, "`") {
@@ -225,9 +226,9 @@ func TestToInstallFollowsTheRun(t *testing.T) {
 
 func TestI14AComparisonWithAnOlderInventoryDoesNotEqualGit(t *testing.T) {
 	t.Parallel()
-	for _, inventory := range []web.InventoryInfo{{Loaded: moment}, {Refused: &web.Refusal{}}} {
+	for _, inventory := range []api.InventoryInfo{{Loaded: moment}, {Refused: &api.Refusal{}}} {
 		data := prod()
-		data.Inventory, data.Comparisons = inventory, []web.Comparison{{Cluster: "prod", Time: moment.Add(-time.Minute), Nodes: 6}}
+		data.Inventory, data.Comparisons = inventory, []api.Comparison{{Cluster: "prod", Time: moment.Add(-time.Minute), Nodes: 6}}
 		if said := serve(t, data, nil).says("/", "unknown"); strings.Contains(said, "in sync") {
 			t.Errorf("with %+v the page says: %s", inventory, said)
 		}
@@ -242,10 +243,10 @@ func TestTheTableOfNodesHasTheNewestThatWasSeenOfEachMachine(t *testing.T) {
 	}
 	data := prod(installed("n1", "On", ago(50)), installed("n2", "Off", ago(3)), installed("n3", "On", ago(50)))
 	data.Fleet[0].TalosVersion, data.Fleet[0].KubernetesVersion, data.Fleet[3].Labels = "v1.14.1", "1.35.2", map[string]string{"role": "controlplane"}
-	data.Comparisons = []web.Comparison{{Cluster: "prod", Time: ago(10), Running: []web.RunningNode{
+	data.Comparisons = []api.Comparison{{Cluster: "prod", Time: ago(10), Running: []api.RunningNode{
 		{Node: "n1", Role: "controlplane", TalosVersion: "v1.13.9", KubernetesVersion: "v1.35.2"}, {Node: "n2", TalosVersion: "v1.13.9"}, {Node: "n3", TalosVersion: "v1.13.9"},
 	}}}
-	data.Upgrades = []web.UpgradeInfo{{ID: "u1", Cluster: "prod", Nodes: []web.UpgradeNode{{Node: "n3", State: "Upgraded", From: "v1.13.9", Target: "v1.14.1", Since: ago(2)}}}}
+	data.Upgrades = []api.UpgradeInfo{{ID: "u1", Cluster: "prod", Nodes: []api.UpgradeNode{{Node: "n3", State: "Upgraded", From: "v1.13.9", Target: "v1.14.1", Since: ago(2)}}}}
 	p := serve(t, data, nil)
 	want := []string{
 		"unknown controlplane R650 Talos v1.13.9 → v1.14.1 K8s v1.35.2", "unknown worker R650 Talos v1.9.5", "on worker R650 Talos v1.14.1", // an old power state is not shown

@@ -5,16 +5,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // nodeData is the data of the page of a node.
 type nodeData struct {
-	web.NodeDetail
+	api.NodeDetail
 	Row      nodeRow
 	Facts    []factRow
 	Evidence []evidence
-	Events   []web.Event // the newest first
+	Events   []api.Event // the newest first
 	Drift    drift
 	Viewer   Viewer
 	// Console opens the console of the machine, and Command is what to do about the node's state. Each may be empty.
@@ -57,7 +57,7 @@ func (s *site) node(r *http.Request, v Viewer) (page, error) {
 }
 
 // withTalosVersion replaces the version in the record, which a rollout only updates at its end.
-func withTalosVersion(d web.NodeDetail, version string) web.NodeDetail {
+func withTalosVersion(d api.NodeDetail, version string) api.NodeDetail {
 	if d.Record != nil && version != "" {
 		d.Record = new(*d.Record)
 		d.Record.TalosVersion = version
@@ -104,7 +104,7 @@ func (s *site) hardware(r *http.Request, _ Viewer) (page, error) {
 		title: "Hardware of " + node, section: "fleet", template: "bmc-hardware",
 		data: struct {
 			Cluster, Node string
-			Tables        []web.Table
-		}{cluster, node, web.PartsTables(parts)},
+			Tables        []api.Table
+		}{cluster, node, api.PartsTables(parts)},
 	}, nil
 }

@@ -7,22 +7,21 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // nodeRow is a node in a table.
 type nodeRow struct {
 	Cluster, Node string
 	Record        *store.Node        // nil if no run has worked on the node
-	Inventory     *web.InventoryNode // nil if the node is no longer in the inventory
+	Inventory     *api.InventoryNode // nil if the node is no longer in the inventory
 	Hold          *store.Hold
 	Frozen        bool // the node cannot be distinguished from others
-	Health        web.NodeHealth
-	Sync          web.NodeSync
+	Health        api.NodeHealth
+	Sync          api.NodeSync
 	machine
-	Rollout *web.UpgradeInfo // nil unless Record is from the newest rollout of the cluster
+	Rollout *api.UpgradeInfo // nil unless Record is from the newest rollout of the cluster
 	jobKind string           // of the job that wrote Record
 	// ShowCluster is for tables with nodes of several clusters.
 	ShowCluster bool
@@ -43,12 +42,12 @@ func (n nodeRow) record() *store.Node {
 }
 
 // listed returns the node of the inventory, or an empty one.
-func (n nodeRow) listed() *web.InventoryNode { return cmp.Or(n.Inventory, &web.InventoryNode{}) }
+func (n nodeRow) listed() *api.InventoryNode { return cmp.Or(n.Inventory, &api.InventoryNode{}) }
 
 // HeldByHold reports whether the node's state only says that it is on hold.
 func (n nodeRow) HeldByHold() bool {
-	cause := install.Cause(n.record().Cause)
-	return n.Hold != nil && groupOf(n.State()) == groupHeld && (cause == install.CauseHeld || cause == "")
+	cause := api.Cause(n.record().Cause)
+	return n.Hold != nil && groupOf(n.State()) == groupHeld && (cause == api.CauseHeld || cause == "")
 }
 
 // State returns the node's last known state, or noState.
@@ -121,7 +120,7 @@ func byName(a, b nodeRow) int {
 }
 
 // joinNodes returns a row for each node in the inventory or the state, by cluster and name.
-func joinNodes(fleet []web.InventoryNode, records []store.Node, holds []store.Hold, collisions []web.Collision) []nodeRow {
+func joinNodes(fleet []api.InventoryNode, records []store.Node, holds []store.Hold, collisions []api.Collision) []nodeRow {
 	byID := make(map[string]*nodeRow, len(fleet))
 	row := func(cluster, node string) *nodeRow {
 		id := cluster + "/" + node

@@ -10,7 +10,7 @@ import (
 
 	"github.com/blang/semver/v4"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // pageSize is how many rows a page of a table has.
@@ -33,7 +33,7 @@ type nodesData struct {
 	History   []pastRow
 	Condition clusterCondition
 	Drift     drift
-	Backup    web.BackupStatus
+	Backup    api.BackupStatus
 }
 
 // nodeQuery is the query of the page's URL.
@@ -107,7 +107,7 @@ func (s *site) nodes(now *snapshot, r *http.Request, v Viewer) (page, error) {
 	path := "/nodes"
 	if d.Cluster != "" {
 		if !slices.Contains(now.clusters, d.Cluster) {
-			return page{}, web.NotFound("There is no cluster named %s.", sanitize(d.Cluster, maxText))
+			return page{}, api.NotFound("There is no cluster named %s.", sanitize(d.Cluster, maxText))
 		}
 		p.title, p.section, path = d.Cluster, "fleet", clusterURL(d.Cluster)
 		past, err := s.pastRows(r, d.Cluster)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // clusterRow is a cluster in the overview.
@@ -17,7 +17,7 @@ type clusterRow struct {
 	Condition clusterCondition
 	Etcd      string
 	Drift     drift
-	Backup    web.BackupStatus
+	Backup    api.BackupStatus
 	Install   int      // nodes that are still to be installed
 	Running   []runRow // active runs and rollouts
 }
@@ -29,13 +29,13 @@ type overviewData struct {
 	Bar      bar
 	Needs    []need
 	Clusters []clusterRow
-	Health   []web.Check // those that need nobody
+	Health   []api.Check // those that need nobody
 }
 
 func (s *site) overview(now *snapshot, _ *http.Request, _ Viewer) (page, error) {
 	d := overviewData{
 		Bar: barOfNodes(now.nodes), Needs: needsOf(now, s.opts.Flags), Clusters: clusterRows(now),
-		Health: slices.DeleteFunc(slices.Clone(now.health), func(c web.Check) bool { return !c.OK || c.Warns }),
+		Health: slices.DeleteFunc(slices.Clone(now.health), func(c api.Check) bool { return !c.OK || c.Warns }),
 	}
 	return page{title: "Fleet", section: "fleet", template: "overview", data: d, parts: []part{
 		{template: "fleet-sum", data: d.Bar},

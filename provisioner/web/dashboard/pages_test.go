@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/provisioner/web/dashboard"
 	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
 )
@@ -26,8 +26,8 @@ var every = []string{
 
 // upgraded adds an upgrade to a fleet.
 func upgraded(data dashboardtest.Data) dashboardtest.Data {
-	data.Upgrades = []web.UpgradeInfo{{
-		ID: "upgrade-1", Cluster: "k8s-stage", Target: "v1.14.0", Stops: []string{"v1.13.9", "v1.14.0"}, Started: moment.Add(-1e12), Nodes: []web.UpgradeNode{
+	data.Upgrades = []api.UpgradeInfo{{
+		ID: "upgrade-1", Cluster: "k8s-stage", Target: "v1.14.0", Stops: []string{"v1.13.9", "v1.14.0"}, Started: moment.Add(-1e12), Nodes: []api.UpgradeNode{
 			{Node: "node-01", Role: "controlplane", State: "Upgraded", From: "v1.13.9", Since: moment},
 			{Node: "node-02", State: "Draining", From: "v1.12.11", Target: "v1.13.9", Since: moment, Message: "3 pods are left"},
 		},
@@ -40,7 +40,7 @@ func TestAnUpgradeThatWaitsForItsWindowSaysSo(t *testing.T) {
 	t.Parallel()
 	data := upgraded(ofTwelve())
 	data.Upgrades[0].Waits, data.Upgrades[0].Until = "the next maintenance window", moment.Add(30*time.Minute)
-	data.Upgrades = append(data.Upgrades, web.UpgradeInfo{Cluster: "k8s-prod", Waits: "the next maintenance window"}) // it has not begun
+	data.Upgrades = append(data.Upgrades, api.UpgradeInfo{Cluster: "k8s-prod", Waits: "the next maintenance window"}) // it has not begun
 	p := serve(t, data, nil)
 	const says = "upgrade to v1.14.0 via v1.13.9, step 1 of 2 waiting for the next maintenance window, until 2026-11-30 22:00:00 UTC"
 	for path, want := range map[string][]string{
@@ -253,7 +253,7 @@ func TestErrorsArePagesWithTheirStatus(t *testing.T) {
 		status int
 		says   string
 	}{
-		{web.Unavailable(errors.New("etcd is out of reach"), "wait for it"), 503, "Unavailable etcd is out of reach What to do: wait for it."},
+		{api.Unavailable(errors.New("etcd is out of reach"), "wait for it"), 503, "Unavailable etcd is out of reach What to do: wait for it."},
 		{errors.New("the disk is torn"), 500, "the disk is torn"},
 	} {
 		p.control.Change(func(d *dashboardtest.Data) { d.Err = tc.err }, store.Event{})

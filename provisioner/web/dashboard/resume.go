@@ -6,32 +6,32 @@ import (
 	"net/http"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/status/condition"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // isResumable leaves the jobs that write to disks to the command line, whose plan lists what is lost.
-func isResumable(c web.Condition) bool {
+func isResumable(c api.Condition) bool {
 	if len(c.Blockers) == 0 {
 		return false
 	}
 	next := c.Blockers[0]
-	writesDisks := next.Code == web.BlockerInstallStopped || next.Code == web.BlockerRemoval || next.Reason == record.KindWipe
+	writesDisks := next.Code == api.BlockerInstallStopped || next.Code == api.BlockerRemoval || next.Reason == record.KindWipe
 	return next.Step.Runs(advice.Resume) && !writesDisks
 }
 
 // resumePlan is what the button would do.
 type resumePlan struct {
 	Cluster   string
-	Inventory web.InventoryInfo
+	Inventory api.InventoryInfo
 	Steps     []string
-	Rollouts  []web.Rollout
+	Rollouts  []api.Rollout
 	// Digest changes with the commit, the suspensions and the plan of the rollout.
 	Digest string
 
-	web.Resumption
+	api.Resumption
 }
 
 func (s *site) planResume(ctx context.Context, name string) (p resumePlan, err error) {
@@ -46,7 +46,7 @@ func (s *site) planResume(ctx context.Context, name string) (p resumePlan, err e
 		return p, err
 	}
 	if p.Install != nil || p.Removal != nil || p.Wipe != nil || p.Restore != nil {
-		return p, web.Invalid(errors.New("the unfinished job wipes disks"), "run `"+kinds.ResumeCommand(name)+"`")
+		return p, api.Invalid(errors.New("the unfinished job wipes disks"), "run `"+kinds.ResumeCommand(name)+"`")
 	}
 	suspensions, err := s.opts.Control.Suspensions(ctx)
 	if err != nil {
@@ -68,7 +68,7 @@ func (s *site) planResume(ctx context.Context, name string) (p resumePlan, err e
 		return p, nil
 	}
 	summary, digest, err := s.opts.Control.SummarizeUpgrade(ctx, *p.Rollout)
-	p.Rollouts, p.Rollout.Digest = []web.Rollout{summary}, digest
+	p.Rollouts, p.Rollout.Digest = []api.Rollout{summary}, digest
 	p.Digest += digest
 	return p, err
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/web/dashboard"
 	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
 )
@@ -17,34 +17,34 @@ import (
 // stoppedControl has a stopped rollout, and notes the calls that change something.
 type stoppedControl struct {
 	*dashboardtest.Control
-	inventory web.InventoryInfo
+	inventory api.InventoryInfo
 	calls     []string
 }
 
-func (c *stoppedControl) FetchInventory(context.Context) (web.InventoryInfo, error) {
+func (c *stoppedControl) FetchInventory(context.Context) (api.InventoryInfo, error) {
 	return c.inventory, nil
 }
 
-func (*stoppedControl) Compare(context.Context, string) (web.Comparison, error) {
-	return web.Comparison{}, nil
+func (*stoppedControl) Compare(context.Context, string) (api.Comparison, error) {
+	return api.Comparison{}, nil
 }
 
-func (*stoppedControl) PlanResume(_ context.Context, name string) (web.Resumption, error) {
-	return web.Resumption{Rollout: &web.UpgradeRequest{Cluster: name, Continue: true}}, nil
+func (*stoppedControl) PlanResume(_ context.Context, name string) (api.Resumption, error) {
+	return api.Resumption{Rollout: &api.UpgradeRequest{Cluster: name, Continue: true}}, nil
 }
 
-func (*stoppedControl) SummarizeUpgrade(context.Context, web.UpgradeRequest) (web.Rollout, string, error) {
-	return web.Rollout{Reboots: 7}, "d1", nil
+func (*stoppedControl) SummarizeUpgrade(context.Context, api.UpgradeRequest) (api.Rollout, string, error) {
+	return api.Rollout{Reboots: 7}, "d1", nil
 }
 
-func (c *stoppedControl) Resume(context.Context, string) ([]web.Suspension, error) {
+func (c *stoppedControl) Resume(context.Context, string) ([]api.Suspension, error) {
 	c.calls = append(c.calls, "lift")
 	return nil, nil
 }
 
-func (c *stoppedControl) StartUpgrade(_ context.Context, r web.UpgradeRequest) (web.UpgradeInfo, error) {
+func (c *stoppedControl) StartUpgrade(_ context.Context, r api.UpgradeRequest) (api.UpgradeInfo, error) {
 	c.calls = append(c.calls, "start "+r.Digest)
-	return web.UpgradeInfo{}, nil
+	return api.UpgradeInfo{}, nil
 }
 
 func TestI26TheResumeButtonStartsOnlyThePlanThatItHasShown(t *testing.T) {
@@ -72,14 +72,14 @@ func TestI26TheResumeButtonStartsOnlyThePlanThatItHasShown(t *testing.T) {
 	}
 	form := "digest=" + digest[1]
 	send(reader, "POST", path, form)
-	for _, changed := range []web.InventoryInfo{{Generation: "newer"}, {Refused: &web.Refusal{Reason: "invalid"}}} {
+	for _, changed := range []api.InventoryInfo{{Generation: "newer"}, {Refused: &api.Refusal{Reason: "invalid"}}} {
 		control.inventory = changed
 		send(admin, "POST", path, form)
 	}
 	if len(control.calls) > 0 {
 		t.Fatalf("without a confirmed plan: %q", control.calls)
 	}
-	control.inventory = web.InventoryInfo{}
+	control.inventory = api.InventoryInfo{}
 	send(admin, "POST", path, form)
 	if !slices.Equal(control.calls, []string{"lift", "start d1"}) {
 		t.Errorf("the calls are %q", control.calls)

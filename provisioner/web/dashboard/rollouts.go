@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // The groups of the nodes whose turn has not begun, in a rollout that can go on and in one that has ended.
@@ -20,12 +20,12 @@ var rolloutGroups = []group{groupDone, groupUp, groupBusy, groupFailed, groupHel
 
 // rolloutNode is a node on the page of a rollout.
 type rolloutNode struct {
-	web.UpgradeNode
+	api.UpgradeNode
 	Outcome outcome
 }
 
 // rolloutNodes returns the nodes that have begun, the earliest first, and then those that wait.
-func rolloutNodes(u web.UpgradeInfo) []rolloutNode {
+func rolloutNodes(u api.UpgradeInfo) []rolloutNode {
 	waits := map[string]bool{}
 	for _, n := range u.Progress.Waiting {
 		waits[n.Node] = true
@@ -52,7 +52,7 @@ func rolloutNodes(u web.UpgradeInfo) []rolloutNode {
 	return nodes
 }
 
-func rowOfUpgrade(u web.UpgradeInfo) runRow {
+func rowOfUpgrade(u api.UpgradeInfo) runRow {
 	nodes := rolloutNodes(u)
 	row := runRow{
 		ID: u.ID, Cluster: u.Cluster, Kind: store.Past{Upgrade: true, Kind: u.Software}.What(), Rolling: true, Target: u.Target, Started: u.Started, Finished: u.Finished,

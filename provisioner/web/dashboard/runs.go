@@ -7,9 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // runRow is a job in a table.
@@ -96,7 +95,7 @@ func activeRuns(now *snapshot) []runRow {
 	return slices.DeleteFunc(runRows(now), func(r runRow) bool { return !r.Active() })
 }
 
-func rowOfRun(r web.RunInfo) runRow {
+func rowOfRun(r api.RunInfo) runRow {
 	row := runRow{
 		ID: r.ID, Cluster: r.Cluster, Kind: "installation", Target: r.Until, Started: r.Started, Finished: r.Finished,
 		Stopped: r.Error, By: r.By, Site: r.Site, Bar: barOf(r.States), Total: r.Nodes,
@@ -128,7 +127,7 @@ type runData struct {
 	MaxFailures string
 	Nodes       []nodeRow // at most pageSize, those that need a person first
 	More        int       // nodes that are not in Nodes
-	Skipped     []install.PlanNode
+	Skipped     []api.PlanNode
 	Upgrade     []rolloutNode
 	Viewer      Viewer
 	Commit      store.PastCommit
@@ -142,15 +141,15 @@ func (s *site) run(now *snapshot, r *http.Request, v Viewer) (page, error) {
 		return page{}, err
 	}
 	d := runData{Viewer: v, Commit: past.Commit}
-	if i := slices.IndexFunc(now.runs, func(r web.RunInfo) bool { return r.ID == id }); i >= 0 {
+	if i := slices.IndexFunc(now.runs, func(r api.RunInfo) bool { return r.ID == id }); i >= 0 {
 		d.runRow, d.MaxFailures = rowOfRun(now.runs[i]), now.runs[i].MaxFailures
 		d.fill(now, &now.runs[i])
-	} else if i := slices.IndexFunc(now.upgrades, func(u web.UpgradeInfo) bool { return u.ID == id }); i >= 0 {
+	} else if i := slices.IndexFunc(now.upgrades, func(u api.UpgradeInfo) bool { return u.ID == id }); i >= 0 {
 		d.runRow, d.Upgrade = rowOfUpgrade(now.upgrades[i]), rolloutNodes(now.upgrades[i])
 	} else if past.ID != "" {
 		return s.past(r, past, v)
 	} else {
-		return page{}, web.NotFound("There is no job %s. The history keeps the latest fifty of each cluster.", sanitize(id, maxText))
+		return page{}, api.NotFound("There is no job %s. The history keeps the latest fifty of each cluster.", sanitize(id, maxText))
 	}
 	d.By = cmp.Or(past.By, d.By) // the daemon only knows who asked this process
 	if past.Outcome == store.PastFailed && !d.Stoppable {
@@ -172,7 +171,7 @@ func (s *site) run(now *snapshot, r *http.Request, v Viewer) (page, error) {
 }
 
 // fill adds the nodes of a run, as they were at its end, or as they are now if it is active.
-func (d *runData) fill(now *snapshot, run *web.RunInfo) {
+func (d *runData) fill(now *snapshot, run *api.RunInfo) {
 	ended := map[string]store.Node{}
 	if sum := run.Summary; sum != nil {
 		d.Skipped = sum.Skipped

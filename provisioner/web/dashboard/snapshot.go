@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // snapshot is the state of the fleet at one moment. All pages share it, so it must not be changed.
@@ -16,26 +16,26 @@ type snapshot struct {
 	time        time.Time
 	nodes       []nodeRow // by cluster and name
 	clusters    []string
-	runs        []web.RunInfo
-	upgrades    []web.UpgradeInfo
-	jobs        []web.Job
+	runs        []api.RunInfo
+	upgrades    []api.UpgradeInfo
+	jobs        []api.Job
 	kinds       map[string]string // of jobs, by their IDs
-	collisions  []web.Collision
+	collisions  []api.Collision
 	unknown     []store.Unknown    // the last seen first
-	inventory   *web.InventoryInfo // nil if none is loaded
-	health      []web.Check
-	comparisons []web.Comparison
-	conditions  []web.Condition
-	backups     []web.BackupStatus
-	verdicts    []web.ClusterHealth
+	inventory   *api.InventoryInfo // nil if none is loaded
+	health      []api.Check
+	comparisons []api.Comparison
+	conditions  []api.Condition
+	backups     []api.BackupStatus
+	verdicts    []api.ClusterHealth
 }
 
 // comparison returns the last comparison of a cluster, or the zero one.
-func (s *snapshot) comparison(cluster string) web.Comparison {
-	if i := slices.IndexFunc(s.comparisons, func(c web.Comparison) bool { return c.Cluster == cluster }); i >= 0 {
+func (s *snapshot) comparison(cluster string) api.Comparison {
+	if i := slices.IndexFunc(s.comparisons, func(c api.Comparison) bool { return c.Cluster == cluster }); i >= 0 {
 		return s.comparisons[i]
 	}
-	return web.Comparison{}
+	return api.Comparison{}
 }
 
 // snapshotCache keeps the newest snapshot, so that many viewers cost no more than one.
@@ -106,10 +106,10 @@ func (c *snapshotCache) forget() {
 func takeSnapshot(ctx context.Context, c Controller, now time.Time) (*snapshot, error) {
 	s := &snapshot{time: now, health: c.Health(ctx)}
 	var (
-		fleet    []web.InventoryNode
+		fleet    []api.InventoryNode
 		records  []store.Node
 		holds    []store.Hold
-		statuses []web.NodeStatus
+		statuses []api.NodeStatus
 	)
 	for _, read := range []func() error{
 		func() (err error) { fleet, err = c.Fleet(ctx, ""); return err },

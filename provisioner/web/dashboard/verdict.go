@@ -5,16 +5,16 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // findingKinds has the need for each status of a finding that is no blocker.
-var findingKinds = map[web.ClusterStatus]needKind{web.ClusterHealthy: needWarning}
+var findingKinds = map[api.ClusterStatus]needKind{api.ClusterHealthy: needWarning}
 
 // describeEtcd returns the size of the fullest member beside its quota, or "".
 func (s *snapshot) describeEtcd(cluster string) string {
-	i := slices.IndexFunc(s.verdicts, func(h web.ClusterHealth) bool { return h.Cluster == cluster })
+	i := slices.IndexFunc(s.verdicts, func(h api.ClusterHealth) bool { return h.Cluster == cluster })
 	if i < 0 {
 		return ""
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -84,5 +85,5 @@ type Set struct {
 	// Kubernetes is nil if the API is to be reached with a kubeconfig.
 	Kubernetes Kubernetes
 	// Custom is nil if the checks and hooks are those of the configuration.
-	Custom rollout.Custom
+	Custom guard.Custom
 }

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
 	"github.com/talos-provision/provision/provisioner/state/approval"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // consent has the breaking changes that a person has accepted: by the flag, or for the run that continues.
@@ -24,7 +24,7 @@ func (u *Upgrade) readConsent(ctx context.Context) (c consent, err error) {
 		return c, nil
 	}
 	if c.flag, err = machineconfig.ParseBreaks(u.Request.AllowBreaking); err != nil {
-		return c, web.Invalid(fmt.Errorf("--allow-breaking: %w", err), "")
+		return c, api.Invalid(fmt.Errorf("--allow-breaking: %w", err), "")
 	}
 	if u.Request.Continue {
 		c.earlier, err = u.storedApproval(ctx)

@@ -5,12 +5,12 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // The request has every flag, as if somebody had changed a node between the plan and its turn.
@@ -21,7 +21,7 @@ func TestI18NothingBreakingIsSentThatTheStoredApprovalLacks(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = state.Close() })
-	u := &Upgrade{Options: Options{State: state, Request: web.UpgradeRequest{Cluster: "a", AllowBreaking: "subnets,volumes"}}}
+	u := &Upgrade{Options: Options{State: state, Request: api.UpgradeRequest{Cluster: "a", AllowBreaking: "subnets,volumes"}}}
 	u.claimed.Store(true)
 	approved := approval.Plan{Machines: []approval.Machine{{Node: "n1", Target: "digest", Changes: []approval.Change{"config", approval.Breaking("subnets")}}}}
 	if err := (runStore{u}).SaveRun(t.Context(), rollout.Run{ID: "run", Cluster: "a", Approved: &approved}); err != nil {
@@ -47,7 +47,7 @@ func TestI18NothingBreakingIsSentThatTheStoredApprovalLacks(t *testing.T) {
 func TestAnEndpointThatMovesWithItsNodeIsCheckedWhereTheNodeIs(t *testing.T) {
 	t.Parallel()
 	tree := &inventory.Tree{Nodes: []inventory.Node{{Cluster: "a", Name: "n1", IP: "192.0.2.2"}}}
-	u := newUpgrade(t.Context(), Options{Tree: tree, Request: web.UpgradeRequest{Cluster: "a"}})
+	u := newUpgrade(t.Context(), Options{Tree: tree, Request: api.UpgradeRequest{Cluster: "a"}})
 	u.live.MoveMember("n1", "192.0.2.1")
 	for endpoint, want := range map[string]string{"https://192.0.2.2:6443": "https://192.0.2.1:6443", "https://192.0.2.3:6443": "https://192.0.2.3:6443"} {
 		if got := u.beforeMove(endpoint); got != want {

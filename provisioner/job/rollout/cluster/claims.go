@@ -7,9 +7,9 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 )
 
@@ -59,14 +59,14 @@ func (u *Upgrade) hasCredentials(n inventory.Node) bool {
 }
 
 // strandedNotes names the claims that a removal does not destroy, and that no pod can use afterwards.
-func (r *Removal) strandedNotes(s situation) []rollout.Finding {
+func (r *Removal) strandedNotes(s situation) []finding.Finding {
 	names := preflight.ListStranded(s.Machine, r.action(), r.consent(s, s.disks.all))
 	if len(names) == 0 {
 		return nil
 	}
 
-	return []rollout.Finding{{
-		Code: rollout.CodeDowntime, Blocks: rollout.ScopeNote, Node: r.node.Name,
+	return []finding.Finding{{
+		Code: finding.CodeDowntime, Blocks: finding.ScopeNote, Node: r.node.Name,
 		Text: "the only copy of these claims stays on its disks, so their pods stay Pending: " + strings.Join(names, ", "),
 		Hint: "bring the machine back under the same name, or delete the claims and restore their data",
 	}}

@@ -19,6 +19,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/backup"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/job/live"
@@ -31,14 +32,13 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Options configure an Upgrade or a Removal.
 type Options struct {
 	Config  Config
 	Backup  backup.Config
-	Request web.UpgradeRequest
+	Request api.UpgradeRequest
 	// SettingsFile is the file that Config and Backup were read from, for messages. It may be empty.
 	SettingsFile string
 	// MinRebootInterval is the shortest time between two power cycles of a machine (I7).
@@ -87,7 +87,7 @@ func (o Options) handle() *live.Cluster {
 type Upgrade struct {
 	Options
 	// asked is Request without what the inventory adds.
-	asked web.UpgradeRequest
+	asked api.UpgradeRequest
 	live  *live.Cluster
 	ctx   context.Context // ends when the cluster's Lease is lost
 	lost  context.CancelCauseFunc
@@ -137,7 +137,7 @@ type Upgrade struct {
 	claimed, etcdNoted atomic.Bool
 }
 
-// New reads the request. It returns a web.ErrInvalid if the request or the inventory is wrong.
+// New reads the request. It returns a api.ErrInvalid if the request or the inventory is wrong.
 func New(ctx context.Context, o Options) (*Upgrade, error) {
 	policy := o.Tree.Policy(o.Request.Cluster)
 	if o.Request.Defrag { // they are for changes that may break a node
@@ -160,7 +160,7 @@ func New(ctx context.Context, o Options) (*Upgrade, error) {
 		u.canary = slices.DeleteFunc(u.canary, func(name string) bool { return slices.Contains(u.exclude, name) })
 	}
 	if err := u.live.CheckAccess(u.live.Nodes()...); err != nil {
-		return u, web.Invalid(err, "")
+		return u, api.Invalid(err, "")
 	}
 	return u, nil
 }
@@ -214,7 +214,7 @@ func (u *Upgrade) plan(ctx context.Context) (rollout.Plan, error) {
 		return rollout.Plan{}, err
 	}
 	if u.runner, err = u.newRunner(options); err != nil {
-		return rollout.Plan{}, web.Invalid(err, "")
+		return rollout.Plan{}, api.Invalid(err, "")
 	}
 	unfinished, err := u.runner.Unfinished(ctx)
 	if err != nil {
@@ -286,14 +286,14 @@ func (u *Upgrade) Abandon(ctx context.Context) (rollout.Result, error) {
 func (u *Upgrade) abandon(ctx context.Context, runs rollout.Store) (rollout.Result, error) {
 	custom, err := u.custom(u.Config.timeouts())
 	if err != nil {
-		return rollout.Result{}, web.Invalid(err, "")
+		return rollout.Result{}, api.Invalid(err, "")
 	}
 	runner, err := rollout.New(rollout.Options{
 		Cluster: u.Request.Cluster, Target: release.Version{Major: 1}, NoDrain: true, // Abandon uses neither of the last two
 		Members: u.listMembers, Talos: talosNodes{u}, Store: runs, Custom: custom, Holder: u.Holder, Publish: u.Publish, Log: u.Log,
 	})
 	if err != nil {
-		return rollout.Result{}, web.Invalid(err, "")
+		return rollout.Result{}, api.Invalid(err, "")
 	}
 	return runner.Abandon(ctx)
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // The Image Factory's list is taken as far as it can be read, and no further.
@@ -136,7 +136,7 @@ func TestTimesOfARequestAreReadOrRefused(t *testing.T) {
 	if got, err := u.timeouts(); err != nil || got.Gate != 90*time.Second || got.Pull != time.Minute {
 		t.Errorf("%+v, error %v", got, err)
 	}
-	for _, wrong := range []web.UpgradeRequest{{GateTimeout: "5"}, {PullTimeout: "-1m"}, {RebootTimeout: "soon"}} {
+	for _, wrong := range []api.UpgradeRequest{{GateTimeout: "5"}, {PullTimeout: "-1m"}, {RebootTimeout: "soon"}} {
 		u.Request = wrong
 		if _, err := u.timeouts(); err == nil {
 			t.Errorf("%+v is taken", wrong)
@@ -153,7 +153,7 @@ func TestI18ExcludeReplacesTheInventorysListOnlyInANewRollout(t *testing.T) {
 	}
 	access := func(inventory.Node) (*talos.Access, error) { return new(talos.Access), nil }
 	for continues, want := range map[bool][]string{false: {"w-3"}, true: {"w-1", "w-2", "w-3"}} {
-		request := web.UpgradeRequest{Cluster: "prod", Exclude: "w-3", Continue: continues}
+		request := api.UpgradeRequest{Cluster: "prod", Exclude: "w-3", Continue: continues}
 		u, err := New(t.Context(), Options{Tree: tree, Request: request, Access: access})
 		if err != nil {
 			t.Fatal(err)

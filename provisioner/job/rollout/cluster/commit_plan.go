@@ -12,21 +12,22 @@ import (
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/machines"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // PlanCommit compares the cluster of o.Request with an untrusted commit. The nodes are found and asked by the inventory of o
 // alone, and the commit only says what they are compared with. So it cannot choose an address, a credential or a check.
-func PlanCommit(ctx context.Context, o Options, commit source.Proposal) (web.CommitPlan, error) {
+func PlanCommit(ctx context.Context, o Options, commit source.Proposal) (api.CommitPlan, error) {
 	name := o.Request.Cluster
-	result := web.CommitPlan{Cluster: name, Commit: commit.Hash}
+	result := api.CommitPlan{Cluster: name, Commit: commit.Hash}
 	inUse, proposed := nodesByName(o.Tree, name), nodesByName(commit.Tree, name)
 	if len(inUse)+len(proposed) == 0 {
-		return result, web.NotFound("neither the commit nor the inventory in use has a cluster %s", name)
+		return result, api.NotFound("neither the commit nor the inventory in use has a cluster %s", name)
 	}
 	if commit.Behind {
 		result.Unknown = append(result.Unknown, "the branch lacks the commit in use, so this plan also undoes what was merged since: rebase it")
@@ -73,7 +74,7 @@ func nodesByName(tree *inventory.Tree, cluster string) map[string]inventory.Node
 }
 
 // requests returns the rollouts of the commit, for the nodes that the inventory in use has too.
-func (p *proposal) requests(cluster string, inUse map[string]inventory.Node) []web.UpgradeRequest {
+func (p *proposal) requests(cluster string, inUse map[string]inventory.Node) []api.UpgradeRequest {
 	var kept inventory.Tree
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(inUse)) {
@@ -119,7 +120,7 @@ var unplanned = []struct {
 }
 
 // addNodeFiles adds what follows from the node files alone.
-func addNodeFiles(result *web.CommitPlan, inUse, proposed map[string]inventory.Node, installed func(inventory.Node) bool) {
+func addNodeFiles(result *api.CommitPlan, inUse, proposed map[string]inventory.Node, installed func(inventory.Node) bool) {
 	notes := map[string][]string{}
 	note := func(name, text string) { notes[text] = append(notes[text], name) }
 	for _, name := range slices.Sorted(maps.Keys(proposed)) {
@@ -151,11 +152,11 @@ func addNodeFiles(result *web.CommitPlan, inUse, proposed map[string]inventory.N
 // withoutForeignText copies the parts of a plan that may be shown for an untrusted commit. A node, a check or a library may
 // quote anything, so findings keep only their codes.
 func withoutForeignText(plan rollout.Plan) rollout.Plan {
-	codesOf := func(found []rollout.Finding) []rollout.Finding {
-		codes := make([]rollout.Finding, 0, len(found))
+	codesOf := func(found []finding.Finding) []finding.Finding {
+		codes := make([]finding.Finding, 0, len(found))
 		for _, f := range found {
-			plain := rollout.Find(f.Code, f.Node, "%s", f.Code)
-			if f.Code == rollout.CodeConfigUnknown {
+			plain := finding.Find(f.Code, f.Node, "%s", f.Code)
+			if f.Code == finding.CodeConfigUnknown {
 				plain.Text = f.Text // it is from proposedConfigs
 			}
 			plain.Blocks = f.Blocks
@@ -166,8 +167,8 @@ func withoutForeignText(plan rollout.Plan) rollout.Plan {
 	public := rollout.Plan{
 		Cluster: plan.Cluster, Software: plan.Software, Target: plan.Target, Opens: plan.Opens,
 		Reboots: plan.Reboots, EstimatedMinutes: plan.EstimatedMinutes,
-		Findings: slices.DeleteFunc(codesOf(plan.Findings), func(f rollout.Finding) bool {
-			return f.Blocks == rollout.ScopeNote && f.Code != rollout.CodeCheckFailed
+		Findings: slices.DeleteFunc(codesOf(plan.Findings), func(f finding.Finding) bool {
+			return f.Blocks == finding.ScopeNote && f.Code != finding.CodeCheckFailed
 		}),
 	}
 	for _, n := range plan.Nodes {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/live/clients"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/components"
@@ -17,7 +18,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/pending"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // runner is implemented by package upgrade for Talos, and by package components for Kubernetes and configs.
@@ -138,7 +138,7 @@ func (t talosNodes) Manifests(ctx context.Context, host string) ([]map[string]an
 func (u *Upgrade) chooseKubernetes() error {
 	target, err := release.ParseVersion(u.Request.ToKubernetes)
 	if err != nil || target.Pre != "" {
-		return web.Invalid(fmt.Errorf("--kubernetes: %q is not a Kubernetes release: use a version such as v1.36.3, or `inventory` for the inventory's kubernetesVersion", u.Request.ToKubernetes), "")
+		return api.Invalid(fmt.Errorf("--kubernetes: %q is not a Kubernetes release: use a version such as v1.36.3, or `inventory` for the inventory's kubernetesVersion", u.Request.ToKubernetes), "")
 	}
 	u.target = target
 	return nil

@@ -6,6 +6,7 @@ import (
 	"github.com/talos-provision/provision/internal/input/setting"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
@@ -101,8 +102,8 @@ func (c *Config) Check() error {
 	return nil
 }
 
-func (c *Config) timeouts() rollout.Timeouts {
-	return rollout.Timeouts{
+func (c *Config) timeouts() guard.Timeouts {
+	return guard.Timeouts{
 		Gate: c.GateTimeout, Pull: c.PullTimeout, Drain: c.DrainTimeout, Install: c.InstallTimeout, Reboot: c.RebootTimeout,
 		Verify: c.VerifyTimeout, Call: c.CallTimeout, Poll: c.Poll, Grace: c.Grace, Try: c.TryTimeout,
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/job/live/clients"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos/versions"
 )
 
@@ -21,32 +21,32 @@ type validation struct{ node, talosVersion, running string }
 
 // validate runs the checks of `inventory validate` on the config of a node, for the Talos that runs there. That may be
 // older than the inventory's.
-func (c *nodeConfigs) validate(name, talosVersion string, running machineconfig.Config) []rollout.Finding {
-	check, _ := c.validated.LoadOrStore(validation{name, talosVersion, running.Digest()}, sync.OnceValue(func() []rollout.Finding {
+func (c *nodeConfigs) validate(name, talosVersion string, running machineconfig.Config) []finding.Finding {
+	check, _ := c.validated.LoadOrStore(validation{name, talosVersion, running.Digest()}, sync.OnceValue(func() []finding.Finding {
 		var found inventory.Findings
 		n, err := c.u.live.Node(name)
 		if n.TalosVersion = talosVersion; err == nil {
 			found, err = c.u.source(c.u.Inventory).CheckChange(n, running, c.peers)
 		}
 		if err != nil {
-			return []rollout.Finding{rollout.Find(rollout.CodeConfigInvalid, name, "%v", err)}
+			return []finding.Finding{finding.Find(finding.CodeConfigInvalid, name, "%v", err)}
 		}
 		if f, lacks := c.unread()[n.ID()]; lacks {
 			found = append(found, f)
 		}
-		findings := make([]rollout.Finding, 0, len(found))
+		findings := make([]finding.Finding, 0, len(found))
 		for _, f := range found {
-			code := rollout.CodeConfigWarning
+			code := finding.CodeConfigWarning
 			if f.Severity == inventory.Error {
-				code = rollout.CodeConfigInvalid
+				code = finding.CodeConfigInvalid
 			}
-			finding := rollout.Find(code, name, "%s", f.Message)
+			finding := finding.Find(code, name, "%s", f.Message)
 			finding.Hint = cmp.Or(f.Hint, finding.Hint)
 			findings = append(findings, finding)
 		}
 		return findings
 	}))
-	return check.(func() []rollout.Finding)() //nolint:forcetypeassert // the map contains nothing else
+	return check.(func() []finding.Finding)() //nolint:forcetypeassert // the map contains nothing else
 }
 
 // needsUpgrade reports whether the node's Talos refuses its config, and the inventory's talosVersion accepts it. A commit
@@ -54,14 +54,14 @@ func (c *nodeConfigs) validate(name, talosVersion string, running machineconfig.
 func (c *nodeConfigs) needsUpgrade(name, talosVersion string, running machineconfig.Config) bool {
 	n, err := c.u.live.Node(name)
 	refuses := func(version string) bool {
-		return slices.ContainsFunc(c.validate(name, version, running), func(f rollout.Finding) bool { return f.Code == rollout.CodeConfigInvalid })
+		return slices.ContainsFunc(c.validate(name, version, running), func(f finding.Finding) bool { return f.Code == finding.CodeConfigInvalid })
 	}
 	return err == nil && versions.Compare(n.TalosVersion, talosVersion) > 0 && refuses(talosVersion) && !refuses(n.TalosVersion)
 }
 
 // upgradeFirst stands for the errors of a config that needsUpgrade. Their hints would have the commit reverted.
-func (c *nodeConfigs) upgradeFirst(name, talosVersion string) rollout.Finding {
-	f := rollout.Find(rollout.CodeConfigInvalid, name, "its new machine config needs the inventory's talosVersion, and it still runs Talos %s", talosVersion)
+func (c *nodeConfigs) upgradeFirst(name, talosVersion string) finding.Finding {
+	f := finding.Find(finding.CodeConfigInvalid, name, "its new machine config needs the inventory's talosVersion, and it still runs Talos %s", talosVersion)
 	f.Hint = "first run " + advice.Upgrade.Of(c.u.live.Name).With("--stops").Inline() + ", and then repeat this command"
 	if c.upgradeIsOpen { // the change may be what that upgrade needs
 		f.Hint = "an upgrade is unfinished: write the change in a form that Talos " + talosVersion + " knows too, such as `ntp` for a time server, or leave it out for now"
@@ -82,7 +82,7 @@ func (c *nodeConfigs) readPeers() (peers []machineconfig.Peer) {
 }
 
 // missingFiles finds the new entries of machine.files that need a file which the node lacks. Its boot would stop there.
-func missingFiles(ctx context.Context, admin clients.Talos, name, host string, d drift.Node) (found []rollout.Finding) {
+func missingFiles(ctx context.Context, admin clients.Talos, name, host string, d drift.Node) (found []finding.Finding) {
 	if !d.NeedsReboot() {
 		return nil
 	}
@@ -90,9 +90,9 @@ func missingFiles(ctx context.Context, admin clients.Talos, name, host string, d
 	for _, entry := range slices.Sorted(maps.Keys(required)) {
 		switch has, err := admin.HasFile(ctx, host, required[entry]); {
 		case err != nil:
-			return []rollout.Finding{rollout.Find(rollout.CodeConfigUnknown, name, "entry %d of machine.files cannot be checked: %v", entry, err)}
+			return []finding.Finding{finding.Find(finding.CodeConfigUnknown, name, "entry %d of machine.files cannot be checked: %v", entry, err)}
 		case !has:
-			f := rollout.Find(rollout.CodeConfigInvalid, name, "entry %d of machine.files overwrites or appends to a file that does not exist, so the node would never finish booting", entry)
+			f := finding.Find(finding.CodeConfigInvalid, name, "entry %d of machine.files overwrites or appends to a file that does not exist, so the node would never finish booting", entry)
 			f.Hint = "fix the path, or use op: create for a file under /var"
 			found = append(found, f)
 		}

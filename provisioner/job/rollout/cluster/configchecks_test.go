@@ -8,8 +8,8 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/job/live/clients"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 // oneFile is a node that has /etc/hosts, and cannot list /root.
@@ -24,7 +24,7 @@ func (oneFile) HasFile(_ context.Context, _, path string) (bool, error) {
 
 func TestAConfigThatOverwritesAMissingFileIsRefusedBeforeTheReboot(t *testing.T) {
 	t.Parallel()
-	for path, want := range map[string]rollout.Code{"/etc/hosts": "", "/etc/hots": rollout.CodeConfigInvalid, "/root/a": rollout.CodeConfigUnknown} {
+	for path, want := range map[string]finding.Code{"/etc/hosts": "", "/etc/hots": finding.CodeConfigInvalid, "/root/a": finding.CodeConfigUnknown} {
 		node := oneFile{&twoConfigs{active: []byte("machine: {type: worker}")}}
 		ctx := t.Context()
 		set := clients.Set{Talos: func(inventory.Node, func(identity.Facts) error) clients.Talos { return node }}
@@ -38,7 +38,7 @@ func TestAConfigThatOverwritesAMissingFileIsRefusedBeforeTheReboot(t *testing.T)
 			t.Fatal(err)
 		}
 		refusals := missingFiles(ctx, admin, "w-1", "", found)
-		if Codes(refusals) != string(want) || want != "" && refusals[0].Blocks != rollout.ScopeRun {
+		if Codes(refusals) != string(want) || want != "" && refusals[0].Blocks != finding.ScopeRun {
 			t.Errorf("%s: %+v", path, refusals)
 		}
 	}

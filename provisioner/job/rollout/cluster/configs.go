@@ -18,7 +18,9 @@ import (
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/talos/versions"
@@ -111,31 +113,31 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 		d.Manifests = d.Manifests || c.u.asksForManifests()
 		d.ManifestsUnconfirmed = c.u.effects.hasBegunManifests(host, found)
 	}
-	find := func(code rollout.Code, format string, args ...any) rollout.Drift {
-		d.Findings = []rollout.Finding{rollout.Find(code, name, format, args...)}
+	find := func(code finding.Code, format string, args ...any) rollout.Drift {
+		d.Findings = []finding.Finding{finding.Find(code, name, format, args...)}
 		return d
 	}
 	switch {
 	case err != nil:
-		return find(rollout.CodeConfigUnknown, "its machine config cannot be compared: %v", err)
+		return find(finding.CodeConfigUnknown, "its machine config cannot be compared: %v", err)
 	case len(d.Keys) == 0:
 		return d
 	case found.Refusal != "":
-		if d = find(rollout.CodeConfigForbidden, "%s", found.Refusal); found.Rotated {
+		if d = find(finding.CodeConfigForbidden, "%s", found.Refusal); found.Rotated {
 			d.Findings[0].Hint = verdict.RotatedSecretsHint.For(advice.Subject{Cluster: c.u.live.Name})
 		}
 		return d
 	case d.NewHost != "" && !d.Live:
-		return find(rollout.CodeConfigInvalid, "its new address cannot be applied in try mode without the changes that need a reboot: apply them separately")
+		return find(finding.CodeConfigInvalid, "its new address cannot be applied in try mode without the changes that need a reboot: apply them separately")
 	case c.undone[name] == digest && !c.u.Request.Retry:
-		return find(rollout.CodeConfigUndone, "it rolled back the same config in an earlier rollout")
+		return find(finding.CodeConfigUndone, "it rolled back the same config in an earlier rollout")
 	}
 	if c.needsUpgrade(name, talosVersion, found.Active) {
-		d.Findings = []rollout.Finding{c.upgradeFirst(name, talosVersion)}
+		d.Findings = []finding.Finding{c.upgradeFirst(name, talosVersion)}
 		return d
 	}
 	if err := c.u.checkEndpoint(ctx, found); err != nil {
-		return find(rollout.CodeEndpointDead, "%v", err)
+		return find(finding.CodeEndpointDead, "%v", err)
 	}
 	d.Versions, d.RunningVersions = versions.Tags(found.Whole.Images()), versions.Tags(found.Active.Images())
 	d.Findings = slices.Concat(c.validate(name, talosVersion, found.Active), missingFiles(ctx, admin, name, host, found))
@@ -186,7 +188,7 @@ func (u *Upgrade) noteUndone(result rollout.Result) error {
 	for _, r := range result.Nodes {
 		if r.Verdict == rollout.VerdictUndone {
 			digests[r.Node] = r.Config
-		} else if r.Config != "" && r.State == rollout.Upgraded {
+		} else if r.Config != "" && r.State == lifecycle.Upgraded {
 			digests[r.Node] = ""
 		}
 	}

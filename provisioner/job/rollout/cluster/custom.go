@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/safety/hooks"
 )
 
@@ -13,7 +13,7 @@ const checkCalls = 4
 
 // custom returns the checks and hooks from provision.yaml, which are for all clusters, and those from the files of this
 // cluster.
-func (u *Upgrade) custom(limits rollout.Timeouts) (rollout.Custom, error) {
+func (u *Upgrade) custom(limits guard.Timeouts) (guard.Custom, error) {
 	if u.live.Clients.Custom != nil {
 		return u.live.Clients.Custom, nil
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/pxe/assets"
 )
 
@@ -31,7 +32,7 @@ var renamedExtensions = map[string]string{
 
 // checkExtensions refuses an extension that the Image Factory lacks for a stop. The factory registers such a schematic,
 // and a node would retry its installer until the timeout. A factory that has not listed its versions just now is not asked.
-func (u *Upgrade) checkExtensions(ctx context.Context, o rollout.Options, plan rollout.Plan) (found []rollout.Finding) {
+func (u *Upgrade) checkExtensions(ctx context.Context, o rollout.Options, plan rollout.Plan) (found []finding.Finding) {
 	if len(o.Releases) == 0 || !o.ReleasesKept.IsZero() {
 		return nil
 	}
@@ -58,7 +59,7 @@ func (u *Upgrade) checkExtensions(ctx context.Context, o rollout.Options, plan r
 	return found
 }
 
-func checkExtension(name string, version release.Version, offered []string) []rollout.Finding {
+func checkExtension(name string, version release.Version, offered []string) []finding.Finding {
 	if len(offered) == 0 || slices.Contains(offered, name) {
 		return nil
 	}
@@ -67,25 +68,25 @@ func checkExtension(name string, version release.Version, offered []string) []ro
 			return describeReplacement(name, renamed, version)
 		}
 	}
-	f := rollout.Find(rollout.CodeExtensionUnknown, "", "the Image Factory has no extension %s for Talos %s", name, version)
+	f := finding.Find(finding.CodeExtensionUnknown, "", "the Image Factory has no extension %s for Talos %s", name, version)
 	if similar := inventory.Nearest(name, offered); similar != "" {
 		f.Hint = "if you mean " + similar + ", correct the schematic"
 	}
-	return []rollout.Finding{f}
+	return []finding.Finding{f}
 }
 
 // describeReplacement warns if the factory changes the driver, and not only its name.
-func describeReplacement(name, replacement string, version release.Version) []rollout.Finding {
+func describeReplacement(name, replacement string, version release.Version) []finding.Finding {
 	const proprietary = "nonfree"
 	if !strings.Contains(name, proprietary) || strings.Contains(replacement, proprietary) {
 		return nil
 	}
 
-	f := rollout.Find(rollout.CodeExtensionUnknown, "", "for Talos %s, the Image Factory replaces %s with %s", version, name, replacement)
-	f.Blocks = rollout.ScopeNote
+	f := finding.Find(finding.CodeExtensionUnknown, "", "for Talos %s, the Image Factory replaces %s with %s", version, name, replacement)
+	f.Blocks = finding.ScopeNote
 	f.Hint = "check that the open kernel modules support your GPUs, which needs Turing or newer"
 
-	return []rollout.Finding{f}
+	return []finding.Finding{f}
 }
 
 // listExtensions returns nil if the factory does not tell. The pull before the first node then finds the mistake.

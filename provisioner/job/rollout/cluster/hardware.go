@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/bmcreport"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 )
 
@@ -62,13 +63,13 @@ func (u *Upgrade) addHardwareNotes(ctx context.Context, plan *rollout.Plan, powe
 	_ = group.Wait() // the functions return no errors
 }
 
-func listHardwareNotes(node string, reading bmcreport.Reading, powerCycles bool) (notes []rollout.Finding) {
+func listHardwareNotes(node string, reading bmcreport.Reading, powerCycles bool) (notes []finding.Finding) {
 	if faults := reading.DescribeFaults(); faults != "" {
-		notes = append(notes, rollout.Find(rollout.CodeHardwareFault, node, "%s", faults))
+		notes = append(notes, finding.Find(finding.CodeHardwareFault, node, "%s", faults))
 	}
 
 	if settings := reading.DescribeSettings(); settings != "" {
-		f := rollout.Find(rollout.CodeBIOSPending, node, "%s", settings)
+		f := finding.Find(finding.CodeBIOSPending, node, "%s", settings)
 		if powerCycles {
 			f.Hint = "this reboot applies them, so its POST may take longer"
 		}

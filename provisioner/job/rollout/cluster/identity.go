@@ -9,10 +9,11 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 // CodeWrongMachine is found in this package, because finding it needs the whole inventory.
-const CodeWrongMachine rollout.Code = rollout.CodeWrongMachine
+const CodeWrongMachine finding.Code = finding.CodeWrongMachine
 
 // identify spares the BMCs of the nodes that the request leaves out.
 func (u *Upgrade) identify(ctx context.Context) error {
@@ -41,7 +42,7 @@ func (u *Upgrade) addIdentities(plan *rollout.Plan) {
 		u.mu.Lock()
 		facts, seen := u.factsOfNode[p.Host]
 		u.mu.Unlock()
-		isRepair := slices.ContainsFunc(p.Findings, func(f rollout.Finding) bool { return f.Code == rollout.CodeRepair })
+		isRepair := slices.ContainsFunc(p.Findings, func(f finding.Finding) bool { return f.Code == finding.CodeRepair })
 		if !known || !seen && !isRepair {
 			continue // the plan already says that the node does not answer
 		}
@@ -53,7 +54,7 @@ func (u *Upgrade) addIdentities(plan *rollout.Plan) {
 			err = errors.New(m.Conflict)
 		}
 		if err != nil {
-			f := rollout.Find(CodeWrongMachine, n.Name, "%v", err)
+			f := finding.Find(CodeWrongMachine, n.Name, "%v", err)
 			f.Hint = cmp.Or(observation.NodeIDHint(n, facts), f.Hint)
 			p.Findings = append(p.Findings, f)
 		}

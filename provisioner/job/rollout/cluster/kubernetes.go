@@ -8,10 +8,10 @@ import (
 	"net/url"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // reachKubernetes connects to the Kubernetes API and adds it to the options. If the API cannot be reached, the plan
@@ -27,7 +27,7 @@ func (u *Upgrade) reachKubernetes(ctx context.Context, o *rollout.Options) error
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.Is(err, kubernetes.ErrKubeconfig), errors.Is(err, observation.ErrForeignKubeconfig):
-		return web.Invalid(err, "")
+		return api.Invalid(err, "")
 	case err != nil:
 		o.Kubernetes = rollout.NoKubernetes(err)
 		return nil //nolint:nilerr // the plan reports it, with a hint

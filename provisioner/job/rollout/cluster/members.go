@@ -8,11 +8,12 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/machines"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // selectNodes returns the nodes that the request selects.
@@ -26,7 +27,7 @@ func (u *Upgrade) selectNodes() ([]inventory.Node, error) {
 	}
 	selected, err := u.Tree.Select(s)
 	if err != nil {
-		return nil, web.Invalid(err, "")
+		return nil, api.Invalid(err, "")
 	}
 	return selected, nil
 }
@@ -52,13 +53,13 @@ func (u *Upgrade) readCanary(hostlist string) ([]string, error) {
 	}
 	patterns, err := inventory.ParseHostlist(hostlist)
 	if err != nil {
-		return nil, web.Invalid(fmt.Errorf("--canary: %w", err), "")
+		return nil, api.Invalid(fmt.Errorf("--canary: %w", err), "")
 	}
 	var names []string
 	for _, pattern := range patterns {
 		matching, err := u.Tree.Select(inventory.Selection{Cluster: u.Request.Cluster, Nodes: []string{pattern}})
 		if err != nil {
-			return nil, web.Invalid(fmt.Errorf("--canary: %w", err), "")
+			return nil, api.Invalid(fmt.Errorf("--canary: %w", err), "")
 		}
 		for _, n := range matching {
 			if !slices.Contains(names, n.Name) {
@@ -80,7 +81,7 @@ func (u *Upgrade) unlocated() []inventory.Node {
 // checkAddresses returns an error if it is not known where a member is.
 func (u *Upgrade) checkAddresses() error {
 	if lost := u.unlocated(); len(lost) > 0 {
-		return web.Invalid(fmt.Errorf("the inventory has no ip for %s, and it was not found elsewhere: add it, or skip the node with --exclude %s", lost[0].ID(), lost[0].Name), "")
+		return api.Invalid(fmt.Errorf("the inventory has no ip for %s, and it was not found elsewhere: add it, or skip the node with --exclude %s", lost[0].ID(), lost[0].Name), "")
 	}
 	return nil
 }
@@ -88,8 +89,8 @@ func (u *Upgrade) checkAddresses() error {
 // withUnlocated adds such members to a comparison as silent nodes, so that the others are still compared.
 func (u *Upgrade) withUnlocated(plan rollout.Plan) rollout.Plan {
 	for _, n := range u.unlocated() {
-		f := rollout.Find(rollout.CodeUnreachable, n.Name, "the inventory has no ip for it, and it was not found elsewhere")
-		plan.Nodes = append(plan.Nodes, rollout.PlanNode{Node: n.Name, Action: rollout.ActionHold, Stops: []release.Version{}, Findings: []rollout.Finding{f}})
+		f := finding.Find(finding.CodeUnreachable, n.Name, "the inventory has no ip for it, and it was not found elsewhere")
+		plan.Nodes = append(plan.Nodes, rollout.PlanNode{Node: n.Name, Action: rollout.ActionHold, Stops: []release.Version{}, Findings: []finding.Finding{f}})
 	}
 	return plan
 }

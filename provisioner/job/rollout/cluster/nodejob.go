@@ -11,7 +11,9 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/diskwipe"
 	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -29,7 +31,7 @@ type nodeJob struct {
 	newest func() source.Generation
 	// again is the command that continues it, and state that of its own events.
 	again string
-	state rollout.State
+	state lifecycle.State
 }
 
 // RunID identifies the job in events.
@@ -88,7 +90,7 @@ func (j *nodeJob) own(e store.Event) store.Event {
 }
 
 // event returns an event about the node.
-func (j *nodeJob) event(state rollout.State, message string) store.Event {
+func (j *nodeJob) event(state lifecycle.State, message string) store.Event {
 	return store.Event{Time: time.Now().UTC(), Run: j.id, Cluster: j.node.Cluster, Node: j.node.Name, State: string(state), Message: message}
 }
 
@@ -97,11 +99,11 @@ func (j *nodeJob) tell(message string) error { return j.live.Announce(j.event(j.
 
 // guardFindings shows in the plan what the loop will ask: the windows, and the user's checks. The checks are
 // left to the loop while an interrupted job has hooks in force.
-func (j *nodeJob) guardFindings(ctx context.Context) ([]rollout.Finding, error) {
-	var found []rollout.Finding
+func (j *nodeJob) guardFindings(ctx context.Context) ([]finding.Finding, error) {
+	var found []finding.Finding
 	if open, opens := j.options.Windows.At(time.Now()); !open && !j.options.OutsideWindow {
-		found = append(found, rollout.Finding{
-			Code: CodeWindow, Blocks: rollout.ScopeRun, Text: "no maintenance window is open: the next one opens at " + opens.Format(time.RFC3339),
+		found = append(found, finding.Finding{
+			Code: CodeWindow, Blocks: finding.ScopeRun, Text: "no maintenance window is open: the next one opens at " + opens.Format(time.RFC3339),
 			Hint: "--outside-window starts immediately",
 		})
 	}
@@ -115,9 +117,9 @@ func (j *nodeJob) guardFindings(ctx context.Context) ([]rollout.Finding, error) 
 }
 
 // preflightFindings converts refusals.
-func (j *nodeJob) preflightFindings(refusals ...preflight.Refusal) (found []rollout.Finding) {
+func (j *nodeJob) preflightFindings(refusals ...preflight.Refusal) (found []finding.Finding) {
 	for _, r := range refusals {
-		found = append(found, rollout.Finding{Code: rollout.Code(r.Code), Blocks: rollout.ScopeRun, Node: j.node.Name, Text: r.Text, Hint: r.Hint})
+		found = append(found, finding.Finding{Code: finding.Code(r.Code), Blocks: finding.ScopeRun, Node: j.node.Name, Text: r.Text, Hint: r.Hint})
 	}
 	return found
 }

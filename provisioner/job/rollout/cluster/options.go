@@ -7,25 +7,26 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/backup"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/components"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // guards returns the options that every kind of rollout has.
 func (u *Upgrade) guards() (rollout.Options, error) {
 	timeouts, err := u.timeouts()
 	if err != nil {
-		return rollout.Options{}, web.Invalid(err, "")
+		return rollout.Options{}, api.Invalid(err, "")
 	}
 	custom, err := u.custom(timeouts)
 	if err != nil {
-		return rollout.Options{}, web.Invalid(err, "")
+		return rollout.Options{}, api.Invalid(err, "")
 	}
 	o := rollout.Options{
 		Cluster: u.Request.Cluster, Software: u.software, Windows: u.windows(u.Tree), Policy: u.policy, Granted: u.granted, OutsideWindow: u.Request.OutsideWindow, Timeouts: timeouts,
@@ -46,7 +47,7 @@ func (u *Upgrade) guards() (rollout.Options, error) {
 	o.Unattended, o.Automatic = u.live.Follows() && u.Request.Digest == "" && u.partOf == "" && !u.automatic, u.automatic
 	repository, err := backup.ForRollouts(u.Backup, u.Config.plainFolder(), u.live)
 	if err != nil {
-		return o, web.Invalid(err, "")
+		return o, api.Invalid(err, "")
 	}
 	if repository != nil {
 		o.Snapshots = snapshots{backup.Etcd{Cluster: u.live, Repository: repository}}
@@ -67,10 +68,10 @@ func (u *Upgrade) options(ctx context.Context) (rollout.Options, error) {
 		return o, err
 	}
 	if o.MaxUnavailable, err = lifecycle.ParseShare(cmp.Or(r.MaxUnavailable, c.MaxUnavailable)); err != nil {
-		return o, web.Invalid(fmt.Errorf("--max-unavailable: %w", err), "")
+		return o, api.Invalid(fmt.Errorf("--max-unavailable: %w", err), "")
 	}
 	if o.API = talos.UpgradeAPI(r.API); !slices.Contains([]talos.UpgradeAPI{"", talos.Lifecycle, talos.Legacy}, o.API) {
-		return o, web.Invalid(fmt.Errorf("--api %s: must be %s or %s", r.API, talos.Lifecycle, talos.Legacy), "")
+		return o, api.Invalid(fmt.Errorf("--api %s: must be %s or %s", r.API, talos.Lifecycle, talos.Legacy), "")
 	}
 	if u.kind().Configures && u.proposal != nil {
 		o.Configs = proposedConfigs{u}
@@ -94,7 +95,7 @@ func (u *Upgrade) options(ctx context.Context) (rollout.Options, error) {
 	case MethodPXE:
 		o.NetBoot = netBooter{u}
 	default:
-		return o, web.Invalid(fmt.Errorf("--method %s: must be %s or %s", r.Method, MethodDisk, MethodPXE), "")
+		return o, api.Invalid(fmt.Errorf("--method %s: must be %s or %s", r.Method, MethodDisk, MethodPXE), "")
 	}
 	if o.NoDrain {
 		return o, nil
@@ -108,7 +109,7 @@ func (u *Upgrade) options(ctx context.Context) (rollout.Options, error) {
 }
 
 // timeouts returns the configured timeouts, with the changes that the request asks for.
-func (u *Upgrade) timeouts() (rollout.Timeouts, error) {
+func (u *Upgrade) timeouts() (guard.Timeouts, error) {
 	t, r := u.Config.timeouts(), u.Request
 	for _, asked := range []struct {
 		text string

@@ -18,6 +18,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/pending"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -182,12 +184,12 @@ func pathsWith(effect machineconfig.Effect, keys []machineconfig.Key) (paths []s
 }
 
 // findings returns what a plan says about keys that are pending, or will be.
-func (e *effects) findings() []rollout.Finding {
+func (e *effects) findings() []finding.Finding {
 	return append(e.findingsOf(e.open, ""), e.findingsOf(e.coming, "once applied, ")...)
 }
 
 // findingsOf has one finding for each key of the last look.
-func (e *effects) findingsOf(keysOfNode map[string][]machineconfig.Pending, prefix string) []rollout.Finding {
+func (e *effects) findingsOf(keysOfNode map[string][]machineconfig.Pending, prefix string) []finding.Finding {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	nodes := map[string][]string{}
@@ -196,9 +198,9 @@ func (e *effects) findingsOf(keysOfNode map[string][]machineconfig.Pending, pref
 			nodes[key.String()] = append(nodes[key.String()], name)
 		}
 	}
-	found := make([]rollout.Finding, 0, len(nodes))
+	found := make([]finding.Finding, 0, len(nodes))
 	for _, key := range slices.Sorted(maps.Keys(nodes)) {
-		found = append(found, rollout.Find(rollout.CodePending, "", "%s: %s%s", shorten(nodes[key]), prefix, key).About(e.cluster, ""))
+		found = append(found, finding.Find(finding.CodePending, "", "%s: %s%s", shorten(nodes[key]), prefix, key).About(e.cluster, ""))
 	}
 	return found
 }
@@ -210,7 +212,7 @@ func (u *Upgrade) tellPending(result *rollout.Result) error {
 		if len(result.Nodes) == 0 { // a run that never began leaves no events
 			continue
 		}
-		event := store.Event{Time: time.Now().UTC(), Run: result.Run, Cluster: result.Cluster, State: string(rollout.Pending), Message: "no effect yet: " + f.Text}
+		event := store.Event{Time: time.Now().UTC(), Run: result.Run, Cluster: result.Cluster, State: string(lifecycle.Pending), Message: "no effect yet: " + f.Text}
 		if err := u.State.Tell(event); err != nil {
 			return err
 		}
@@ -255,7 +257,7 @@ func (u *Upgrade) addUnapplied(ctx context.Context, plan *rollout.Plan) error {
 	}
 	delete(nodes, "")
 	for _, paths := range slices.Sorted(maps.Keys(nodes)) {
-		f := rollout.Find(rollout.CodeInstallUnapplied, "", "%s: the inventory's %s is not applied, so this upgrade would use the old value", shorten(nodes[paths]), paths)
+		f := finding.Find(finding.CodeInstallUnapplied, "", "%s: the inventory's %s is not applied, so this upgrade would use the old value", shorten(nodes[paths]), paths)
 		if upgradeComesFirst.Load() {
 			f.Hint = "the config needs the new Talos, so upgrade now, and afterwards run " + advice.ConfigApply.Of(plan.Cluster).Inline() + "; the key takes effect in the following upgrade"
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -36,7 +37,7 @@ type proposedConfigs struct{ u *Upgrade }
 // Drift implements rollout.Configs.
 func (c proposedConfigs) Drift(ctx context.Context, name, host, _ string) rollout.Drift {
 	unknown := func(why string) rollout.Drift {
-		return rollout.Drift{Findings: []rollout.Finding{rollout.Find(rollout.CodeConfigUnknown, name, "%s", why)}}
+		return rollout.Drift{Findings: []finding.Finding{finding.Find(finding.CodeConfigUnknown, name, "%s", why)}}
 	}
 	const failed = "its machine config cannot be compared"
 	inUse, err := c.u.live.Node(name)
@@ -61,7 +62,7 @@ func (c proposedConfigs) Drift(ctx context.Context, name, host, _ string) rollou
 		RestartsAPI: found.RestartsAPI, Quick: found.Quick, RaisesEtcdQuota: found.RaisesEtcdQuota,
 	}
 	if found.Refusal != "" {
-		d.Findings = []rollout.Finding{rollout.Find(rollout.CodeConfigForbidden, name, "a running node must not get this config")}
+		d.Findings = []finding.Finding{finding.Find(finding.CodeConfigForbidden, name, "a running node must not get this config")}
 	} else {
 		d.Breaks = found.Breaks()
 	}

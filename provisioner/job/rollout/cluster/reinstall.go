@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
 	"github.com/talos-provision/provision/provisioner/safety/hooks"
@@ -104,8 +105,8 @@ func (d drainable) Survey(ctx context.Context, machines ...*observation.Machine)
 			continue
 		}
 		found := (&Removal{nodeJob: nodeJob{live: d.u.live, u: d.u, node: s.Node}}).clusterFindings(*s)
-		standings[i].Findings = slices.DeleteFunc(found, func(f rollout.Finding) bool {
-			return !slices.Contains([]rollout.Code{CodeUnfinished, rollout.CodeKubernetesAPI, rollout.CodeBudget}, f.Code)
+		standings[i].Findings = slices.DeleteFunc(found, func(f finding.Finding) bool {
+			return !slices.Contains([]finding.Code{CodeUnfinished, finding.CodeKubernetesAPI, finding.CodeBudget}, f.Code)
 		})
 	}
 	return standings, ctx.Err()

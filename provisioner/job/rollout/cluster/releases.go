@@ -15,6 +15,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/pxe/assets"
 )
 
@@ -46,7 +47,7 @@ func (u *Upgrade) releases(ctx context.Context) (releases []release.Version, kep
 
 // checkReleased refuses a patch that does not exist yet. Only the public Image Factory's current list shows that, and only for
 // nodes that pull from there: any other list may be outdated, and any other registry may have builds of its own.
-func checkReleased(factory string, o rollout.Options, plan rollout.Plan) []rollout.Finding {
+func checkReleased(factory string, o rollout.Options, plan rollout.Plan) []finding.Finding {
 	target := plan.Target
 	isCurrent := strings.TrimSuffix(factory, "/") == assets.DefaultFactory && o.ReleasesKept.IsZero()
 	isInUse := plan.Continues != "" || slices.ContainsFunc(plan.Nodes, func(n rollout.PlanNode) bool { return n.Version == target })
@@ -61,9 +62,9 @@ func checkReleased(factory string, o rollout.Options, plan rollout.Plan) []rollo
 	if target.Compare(newest) <= 0 {
 		return nil
 	}
-	f := rollout.Find(rollout.CodePathUnknown, "", "the Image Factory has no Talos %s: the newest patch is %s", target, newest)
+	f := finding.Find(finding.CodePathUnknown, "", "the Image Factory has no Talos %s: the newest patch is %s", target, newest)
 	f.Hint = "correct talosVersion or --to"
-	return []rollout.Finding{f}
+	return []finding.Finding{f}
 }
 
 func pullsFromPublicFactory(n rollout.PlanNode) bool {

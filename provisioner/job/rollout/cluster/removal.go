@@ -14,22 +14,22 @@ import (
 
 	"github.com/talos-provision/provision/internal/memo/dialonce"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Removal removes one node from its cluster for good. It stores nothing except that it has begun. The state of the node
 // and of the cluster shows which steps are left, so the removal may be killed and started again.
 type Removal struct {
-	web.RemovalRequest
+	api.RemovalRequest
 	nodeJob
 	by       string
 	unlisted string // the state's machine, if the node has no file
@@ -44,7 +44,7 @@ type RemovalPlan struct {
 	Role    string `json:"role,omitempty"`
 	// Steps are in the order in which they are done.
 	Steps    []string          `json:"steps"`
-	Findings []rollout.Finding `json:"findings"`
+	Findings []finding.Finding `json:"findings"`
 	// Destroys names each disk and volume that the removal wipes (I16).
 	Destroys []string `json:"destroys,omitempty"`
 	// Skipped are the disks that --wipe-data-disks leaves out.
@@ -61,8 +61,8 @@ type RemovalPlan struct {
 }
 
 // Refused returns the findings that forbid the removal.
-func (p RemovalPlan) Refused() []rollout.Finding {
-	return slices.DeleteFunc(slices.Clone(p.Findings), func(f rollout.Finding) bool { return f.Blocks == rollout.ScopeNote })
+func (p RemovalPlan) Refused() []finding.Finding {
+	return slices.DeleteFunc(slices.Clone(p.Findings), func(f finding.Finding) bool { return f.Blocks == finding.ScopeNote })
 }
 
 // Digest is the same for two plans that destroy the same volumes of the same installation (I15).
@@ -76,20 +76,20 @@ func (p RemovalPlan) Digest() string {
 }
 
 // NewRemoval reads the request. by names the person who asks. The request in the options is ignored.
-func NewRemoval(ctx context.Context, o Options, request web.RemovalRequest, by string) (*Removal, error) {
-	o.Request = web.UpgradeRequest{Cluster: request.Cluster, EvictBarePods: request.EvictBarePods, DrainTimeout: request.DrainTimeout, OutsideWindow: request.OutsideWindow}
+func NewRemoval(ctx context.Context, o Options, request api.RemovalRequest, by string) (*Removal, error) {
+	o.Request = api.UpgradeRequest{Cluster: request.Cluster, EvictBarePods: request.EvictBarePods, DrainTimeout: request.DrainTimeout, OutsideWindow: request.OutsideWindow}
 	o.Request.AcceptDegradedStorage = request.AcceptDegradedStorage
 	o.Request.NoSnapshot = request.NoSnapshot
 	u := newUpgrade(ctx, o)
-	r := &Removal{RemovalRequest: request, by: by, nodeJob: nodeJob{id: lifecycle.NewRunID(time.Now()), live: u.live, u: u, state: rollout.Drained}}
+	r := &Removal{RemovalRequest: request, by: by, nodeJob: nodeJob{id: lifecycle.NewRunID(time.Now()), live: u.live, u: u, state: lifecycle.Drained}}
 	if err := checkDataDisks(request); err != nil {
 		return nil, err
 	}
 	switch {
 	case request.ToMaintenance && request.Dead:
-		return nil, web.Invalid(errors.New("--to-maintenance needs a reachable node, and --dead an unreachable one"), "use only one of them")
+		return nil, api.Invalid(errors.New("--to-maintenance needs a reachable node, and --dead an unreachable one"), "use only one of them")
 	case request.AcceptDHCP && !request.ToMaintenance:
-		return nil, web.Invalid(errors.New("--accept-dhcp only applies to --to-maintenance, without which whole disks are wiped"), "add --to-maintenance")
+		return nil, api.Invalid(errors.New("--accept-dhcp only applies to --to-maintenance, without which whole disks are wiped"), "add --to-maintenance")
 	}
 	var known bool
 	if r.node, known = r.live.FindMember(func(n inventory.Node) bool { return n.Name == request.Node }); !known {
@@ -99,9 +99,9 @@ func NewRemoval(ctx context.Context, o Options, request web.RemovalRequest, by s
 	}
 	err := r.live.CheckAccess(r.node)
 	if err != nil {
-		return nil, web.Invalid(err, "")
+		return nil, api.Invalid(err, "")
 	}
-	r.u.software, r.again = rollout.SoftwareRemoval, commandline.OfRemoval(r.RemovalRequest)
+	r.u.software, r.again = rollout.SoftwareRemoval, api.RemovalCommand(r.RemovalRequest)
 	r.u.applyPolicy()
 	r.options, err = r.u.guards()
 	return r, err
@@ -165,7 +165,7 @@ type situation struct {
 	// unfinished names an upgrade of the cluster that must end first.
 	unfinished string
 
-	object               *guard.KubernetesNode
+	object               *workloads.KubernetesNode
 	budgets, unevictable []string
 	kubernetesErr        error
 
@@ -231,7 +231,7 @@ func (r *Removal) formatCommand(planned situation) func(volumes []string) string
 		request.WipeVolumes = strings.Join(volumes, ",")
 		request.WipeDataDisks = cmp.Or(string(planned.disks.all.FindSufficientMethod(planned.Machine)), r.WipeDataDisks)
 
-		return commandline.OfRemoval(request)
+		return api.RemovalCommand(request)
 	}
 }
 
@@ -289,7 +289,7 @@ func (u *Upgrade) lookAtCluster(ctx context.Context, api rollout.Kubernetes, sit
 func (s situation) takesFurtherNodeOut(turns []rollout.Record) bool {
 	var inTurn []string
 	for _, n := range turns {
-		if !slices.Contains([]rollout.State{rollout.Pending, rollout.Upgraded, rollout.Held}, n.State) {
+		if !slices.Contains([]lifecycle.State{lifecycle.Pending, lifecycle.Upgraded, lifecycle.Held}, n.State) {
 			inTurn = append(inTurn, n.Node)
 		}
 	}
@@ -298,14 +298,14 @@ func (s situation) takesFurtherNodeOut(turns []rollout.Record) bool {
 }
 
 // objectIn returns the Node object of the machine, or nil.
-func (s situation) objectIn(objects []guard.KubernetesNode) *guard.KubernetesNode {
+func (s situation) objectIn(objects []workloads.KubernetesNode) *workloads.KubernetesNode {
 	name := s.Node.Name
 	if s.alive() {
 		name = cmp.Or(s.Running.Kubernetes.Name, name)
 	}
-	i := slices.IndexFunc(objects, func(k guard.KubernetesNode) bool { return k.Name == name })
+	i := slices.IndexFunc(objects, func(k workloads.KubernetesNode) bool { return k.Name == name })
 	if i < 0 {
-		i = slices.IndexFunc(objects, func(k guard.KubernetesNode) bool { return slices.Contains(k.Addresses, s.Address()) })
+		i = slices.IndexFunc(objects, func(k workloads.KubernetesNode) bool { return slices.Contains(k.Addresses, s.Address()) })
 	}
 	if i < 0 {
 		return nil

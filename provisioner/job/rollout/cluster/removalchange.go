@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -49,7 +50,7 @@ func (c *removalChange) Plan(ctx context.Context, _ rollout.Survey) (rollout.Pla
 	}
 	c.planned = s
 	record := rollout.Record{
-		Cluster: r.node.Cluster, Node: r.node.Name, Run: r.id, Host: s.Host, Role: s.Running.Role, State: rollout.Pending,
+		Cluster: r.node.Cluster, Node: r.node.Name, Run: r.id, Host: s.Host, Role: s.Running.Role, State: lifecycle.Pending,
 		Disruption: rollout.DisruptionRemoval, Message: plan.Steps[0],
 	}
 	if s.drains() {

@@ -9,16 +9,17 @@ import (
 	"github.com/talos-provision/provision/internal/fault"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 )
 
 // These codes only appear in a removal.
 const (
-	CodeAlive      rollout.Code = "alive" // the request says that the node is dead, but it is not
-	CodeUnfinished rollout.Code = rollout.CodeUnfinished
-	CodeWindow     rollout.Code = "window-closed"
-	CodeBMC        rollout.Code = "bmc-silent"
+	CodeAlive      finding.Code = "alive" // the request says that the node is dead, but it is not
+	CodeUnfinished finding.Code = finding.CodeUnfinished
+	CodeWindow     finding.Code = "window-closed"
+	CodeBMC        finding.Code = "bmc-silent"
 )
 
 func finishRolloutHint(s advice.Subject) string {
@@ -34,45 +35,45 @@ func reinstallInsteadHint(s advice.Subject) string {
 // removalChecks are the reasons not to remove a node that lie in its cluster. The preflight has those that lie in its
 // machine. Each function returns what it found, or nothing.
 var removalChecks = []struct {
-	code   rollout.Code
-	blocks rollout.Scope
+	code   finding.Code
+	blocks finding.Scope
 	hint   advice.Hint
 	found  func(r *Removal, s situation) string
 }{
-	{CodeUnfinished, rollout.ScopeRun, finishRolloutHint, func(_ *Removal, s situation) string {
+	{CodeUnfinished, finding.ScopeRun, finishRolloutHint, func(_ *Removal, s situation) string {
 		return withPrefix("a rollout of the cluster is unfinished: ", s.unfinished)
 	}},
-	{CodeAlive, rollout.ScopeRun, advice.Text("omit --dead: a node that is alive leaves the cluster by itself"), func(r *Removal, s situation) string {
+	{CodeAlive, finding.ScopeRun, advice.Text("omit --dead: a node that is alive leaves the cluster by itself"), func(r *Removal, s situation) string {
 		if !r.Dead || s.begun || s.System != observation.Silent || s.object == nil || !s.object.Ready {
 			return ""
 		}
 		return "the node is unreachable, but not dead: Kubernetes receives heartbeats from its kubelet, and reports it as Ready"
 	}},
-	{rollout.CodeKubernetesAPI, rollout.ScopeRun, advice.Text("pass a --kubeconfig that reaches the Kubernetes API"), func(_ *Removal, s situation) string {
+	{finding.CodeKubernetesAPI, finding.ScopeRun, advice.Text("pass a --kubeconfig that reaches the Kubernetes API"), func(_ *Removal, s situation) string {
 		return withPrefix("the Kubernetes API does not respond: ", fault.Text(s.kubernetesErr))
 	}},
-	{rollout.CodeServesAPI, rollout.ScopeRun, advice.Text("first change the cluster endpoint to another address (cluster.controlPlane.endpoint), or pass a --kubeconfig with another address"), func(r *Removal, s situation) string {
+	{finding.CodeServesAPI, finding.ScopeRun, advice.Text("first change the cluster endpoint to another address (cluster.controlPlane.endpoint), or pass a --kubeconfig with another address"), func(r *Removal, s situation) string {
 		if r.options.APIHost == "" || r.options.APIHost != s.Address() || s.object == nil {
 			return ""
 		}
 		return "provision reaches the Kubernetes API at its address, " + r.options.APIHost
 	}},
-	{codeNoMaintenance, rollout.ScopeRun, reinstallInsteadHint, func(_ *Removal, s situation) string {
+	{codeNoMaintenance, finding.ScopeRun, reinstallInsteadHint, func(_ *Removal, s situation) string {
 		return s.next.obstacle
 	}},
-	{codeStaticAddress, rollout.ScopeRun, advice.Text("use --accept-dhcp if a DHCP server responds on one of its untagged links"), func(r *Removal, s situation) string {
+	{codeStaticAddress, finding.ScopeRun, advice.Text("use --accept-dhcp if a DHCP server responds on one of its untagged links"), func(r *Removal, s situation) string {
 		return losesAddress(s, !r.AcceptDHCP)
 	}},
-	{codeStaticAddress, rollout.ScopeNote, advice.Text("provision looks for it at this address, at its ip, and in the leases of the built-in DHCP server"), func(r *Removal, s situation) string {
+	{codeStaticAddress, finding.ScopeNote, advice.Text("provision looks for it at this address, at its ip, and in the leases of the built-in DHCP server"), func(r *Removal, s situation) string {
 		return losesAddress(s, r.AcceptDHCP)
 	}},
-	{CodeBMC, rollout.ScopeNote, advice.Text("make sure that the machine is off afterwards; to use its BMC, restore its file first"), func(r *Removal, s situation) string {
+	{CodeBMC, finding.ScopeNote, advice.Text("make sure that the machine is off afterwards; to use its BMC, restore its file first"), func(r *Removal, s situation) string {
 		if s.container() || r.node.File != "" {
 			return ""
 		}
 		return "it has no file in the inventory, so its BMC is not used, and bmc.neverOff does not apply"
 	}},
-	{CodeBMC, rollout.ScopeNote, advice.Text("make sure that the machine is off and stays off"), func(r *Removal, s situation) string {
+	{CodeBMC, finding.ScopeNote, advice.Text("make sure that the machine is off and stays off"), func(r *Removal, s situation) string {
 		if s.container() || r.ToMaintenance || r.node.File == "" {
 			return ""
 		}
@@ -81,13 +82,13 @@ var removalChecks = []struct {
 }
 
 // findings returns the reasons not to remove the node, including those why etcd cannot lose a member now (I13).
-func (r *Removal) findings(s situation) []rollout.Finding {
-	found := []rollout.Finding{}
+func (r *Removal) findings(s situation) []finding.Finding {
+	found := []finding.Finding{}
 	_, refusals := preflight.Check(s.Machine, r.action(), r.consent(s, s.disks.all))
 	for _, refusal := range refusals {
 		if refusal.Code == preflight.CodeEtcd && len(s.Etcd.Findings) > 0 {
 			for _, f := range s.Etcd.Findings { // each has a code and a remedy of its own
-				converted := rollout.Find(rollout.Code(f.Code), f.Node, "%s", f.Text)
+				converted := finding.Find(finding.Code(f.Code), f.Node, "%s", f.Text)
 				converted.Hint = cmp.Or(f.Hint, converted.Hint)
 				found = append(found, converted.About(r.node.Cluster, ""))
 			}
@@ -99,17 +100,17 @@ func (r *Removal) findings(s situation) []rollout.Finding {
 }
 
 // clusterFindings returns those that lie in the cluster, and not in the machine or in etcd.
-func (r *Removal) clusterFindings(s situation) (found []rollout.Finding) {
+func (r *Removal) clusterFindings(s situation) (found []finding.Finding) {
 	subject := advice.Subject{Cluster: r.node.Cluster, Node: r.node.Name}
 	for _, check := range removalChecks {
 		if text := check.found(r, s); text != "" {
-			found = append(found, rollout.Finding{Code: check.code, Blocks: check.blocks, Node: r.node.Name, Text: text, Hint: check.hint.For(subject)})
+			found = append(found, finding.Finding{Code: check.code, Blocks: check.blocks, Node: r.node.Name, Text: text, Hint: check.hint.For(subject)})
 		}
 	}
 	if s.drains() {
 		for _, f := range rollout.DrainFindings(r.node.Name, s.budgets, s.unevictable) {
-			if f.Blocks == rollout.ScopeNode {
-				f.Blocks = rollout.ScopeRun // there is no other node to go on with
+			if f.Blocks == finding.ScopeNode {
+				f.Blocks = finding.ScopeRun // there is no other node to go on with
 			}
 			found = append(found, f)
 		}
@@ -126,7 +127,7 @@ func withPrefix(prefix, text string) string {
 }
 
 // storageFindings shows what the loop will ask before it drains the node.
-func (r *Removal) storageFindings(ctx context.Context, s situation) []rollout.Finding {
+func (r *Removal) storageFindings(ctx context.Context, s situation) []finding.Finding {
 	if s.object == nil {
 		return nil
 	}
@@ -140,5 +141,5 @@ func (r *Removal) storageFindings(ctx context.Context, s situation) []rollout.Fi
 	}
 
 	// A removal that has cordoned the node may have caused the faults.
-	return rollout.StorageFindings(storage.Judge(ctx, now, accepted, []string{s.object.Name}), s.object.Ours)
+	return guard.StorageFindings(storage.Judge(ctx, now, accepted, []string{s.object.Name}), s.object.Ours)
 }

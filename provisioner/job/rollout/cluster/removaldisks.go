@@ -7,15 +7,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/diskwipe"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // dataDisks are the data disks that a removal wipes, by its steps.
@@ -25,15 +25,15 @@ type dataDisks struct {
 	before, inReset, after preflight.DataWipe
 }
 
-func checkDataDisks(r web.RemovalRequest) error {
+func checkDataDisks(r api.RemovalRequest) error {
 	if r.WipeDataDisks == "" {
 		return nil
 	}
 	if r.Dead {
-		return web.Invalid(errors.New("--wipe-data-disks needs a reachable node, and --dead an unreachable one"), "use only one of them")
+		return api.Invalid(errors.New("--wipe-data-disks needs a reachable node, and --dead an unreachable one"), "use only one of them")
 	}
 	if _, err := preflight.ParseMethod("wipe-data-disks", r.WipeDataDisks); err != nil {
-		return web.Invalid(err, "")
+		return api.Invalid(err, "")
 	}
 	return nil
 }
@@ -67,7 +67,7 @@ func (d dataDisks) resetClause() string {
 	return "; that also wipes " + diskwipe.Describe(d.inReset) + ", which nothing can verify afterwards"
 }
 
-func (r *Removal) diskNotes(s situation) (notes []rollout.Finding) {
+func (r *Removal) diskNotes(s situation) (notes []finding.Finding) {
 	all := s.disks.all
 	texts := append(all.Warnings(s.Machine), diskwipe.Caveat(all))
 	if r.WipeDataDisks != "" && s.Usage != nil && len(all.Disks)+len(all.Skipped) == 0 {
@@ -84,7 +84,7 @@ func (r *Removal) diskNotes(s situation) (notes []rollout.Finding) {
 	}
 	for _, text := range texts {
 		if text != "" {
-			notes = append(notes, rollout.Finding{Code: "data-disks", Blocks: rollout.ScopeNote, Node: r.node.Name, Text: text})
+			notes = append(notes, finding.Finding{Code: "data-disks", Blocks: finding.ScopeNote, Node: r.node.Name, Text: text})
 		}
 	}
 	return notes
@@ -110,7 +110,7 @@ func describeKeptData(m *observation.Machine) string {
 func (r *Removal) notePending(all preflight.DataWipe) error {
 	disks := slices.Clone(all.Skipped)
 	for _, d := range all.Disks {
-		disks = append(disks, r.describePending(r.id, d, commandline.OfRemoval(r.RemovalRequest)))
+		disks = append(disks, r.describePending(r.id, d, api.RemovalCommand(r.RemovalRequest)))
 	}
 	if len(disks) == 0 {
 		return nil
@@ -134,7 +134,7 @@ func (r *Removal) findLeftDisks() ([]store.SkippedDisk, error) {
 	left, again := history[i].Wiped.Skipped, r.RemovalRequest
 	for _, w := range history[i].Wiped.Disks {
 		if again.WipeDataDisks = w.Method; !w.Verified {
-			left = append(left, r.describePending(history[i].ID, w.Disk, commandline.OfRemoval(again)))
+			left = append(left, r.describePending(history[i].ID, w.Disk, api.RemovalCommand(again)))
 		}
 	}
 	return left, nil
@@ -149,7 +149,7 @@ func (r *Removal) wipeStep(disks preflight.DataWipe) removalStep {
 		err := r.wipeInPlace(ctx, s.Host, r.consent(s, disks))
 		without := r.RemovalRequest
 		without.WipeDataDisks = ""
-		if hint := diskwipe.AdviseWithout(err, kinds.GiveUpCommand(r.node.Cluster, r.id), commandline.OfRemoval(without)); hint != "" {
+		if hint := diskwipe.AdviseWithout(err, kinds.GiveUpCommand(r.node.Cluster, r.id), api.RemovalCommand(without)); hint != "" {
 			return fmt.Errorf("%w; %s", err, hint)
 		}
 		return err

@@ -9,16 +9,16 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // These codes only appear in a removal to maintenance mode.
 const (
-	codeNoMaintenance rollout.Code = "no-maintenance"
-	codeStaticAddress rollout.Code = "static-address"
+	codeNoMaintenance finding.Code = "no-maintenance"
+	codeStaticAddress finding.Code = "static-address"
 )
 
 // action is what the preflight is asked for.

@@ -11,10 +11,10 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/live"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -180,7 +180,7 @@ func (r *Removal) deleteNode(ctx context.Context, s situation) error {
 }
 
 func (r *Removal) forget(_ context.Context, s situation) error {
-	event := r.event(rollout.Pending, kinds.RemovedBy+r.by)
+	event := r.event(lifecycle.Pending, kinds.RemovedBy+r.by)
 	wiped := s.wiped() || r.ToMaintenance
 	if err := machines.Removed(r.live.State, r.node, event, wiped); err != nil {
 		return err

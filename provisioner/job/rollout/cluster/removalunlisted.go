@@ -9,13 +9,13 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/unmanaged"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // unlistedNode stands in for a file that was deleted, or has moved to another cluster. machine is the ID of its machine in the state, or "".
@@ -38,9 +38,9 @@ func (r *Removal) useStandIn(ctx context.Context) error {
 
 // standIn returns a node for a member whose file was deleted, so that its removal passes the same guards. The node has no
 // BMC, because only the file knew its credentials and its certificate. That of a moved file has one.
-func (u *Upgrade) standIn(ctx context.Context, r web.RemovalRequest) (unlistedNode, error) {
+func (u *Upgrade) standIn(ctx context.Context, r api.RemovalRequest) (unlistedNode, error) {
 	_, unknown := u.Tree.Select(inventory.Selection{Cluster: r.Cluster, Nodes: []string{r.Node}}) // it suggests similar names
-	unknown = web.Invalid(cmp.Or(unknown, fmt.Errorf("the inventory has no node %s in cluster %s", r.Node, r.Cluster)), "")
+	unknown = api.Invalid(cmp.Or(unknown, fmt.Errorf("the inventory has no node %s in cluster %s", r.Node, r.Cluster)), "")
 	siblings := u.live.Nodes()
 	if len(siblings) == 0 || u.live.CheckAccess(siblings[0]) != nil {
 		return unlistedNode{}, unknown
@@ -58,9 +58,9 @@ func (u *Upgrade) standIn(ctx context.Context, r web.RemovalRequest) (unlistedNo
 	case i < 0:
 		return u.interruptedStandIn(r, unknown)
 	case r.ToMaintenance:
-		return unlistedNode{}, web.Invalid(errors.New(r.Node+" has no file in "+r.Cluster+", so it could not be installed there again"), "restore its file, or omit --to-maintenance")
+		return unlistedNode{}, api.Invalid(errors.New(r.Node+" has no file in "+r.Cluster+", so it could not be installed there again"), "restore its file, or omit --to-maintenance")
 	case !members[i].Removable:
-		return unlistedNode{}, web.Invalid(errors.New(members[i].Text()), members[i].Remedy())
+		return unlistedNode{}, api.Invalid(errors.New(members[i].Text()), members[i].Remedy())
 	case members[i].MovedFile != nil:
 		return movedStandIn(r, members[i].Address, *members[i].MovedFile), nil
 	}
@@ -70,7 +70,7 @@ func (u *Upgrade) standIn(ctx context.Context, r web.RemovalRequest) (unlistedNo
 
 // movedStandIn has the machine of a moved file, and nothing of its new cluster. Since it lacks install: true, the removal
 // ends without a hold, and the new cluster can install the machine.
-func movedStandIn(r web.RemovalRequest, address string, moved inventory.Node) unlistedNode {
+func movedStandIn(r api.RemovalRequest, address string, moved inventory.Node) unlistedNode {
 	n := nodeWith(r, address, moved.Facts())
 	n.File = moved.File
 	n.BMC = moved.BMC
@@ -94,7 +94,7 @@ func completeFacts(m unmanaged.Member, seen talos.Running) identity.Facts {
 }
 
 // interruptedStandIn is for a removal that has left nothing of the node in the cluster, and has not recorded that yet (I8).
-func (u *Upgrade) interruptedStandIn(r web.RemovalRequest, unknown error) (unlistedNode, error) {
+func (u *Upgrade) interruptedStandIn(r api.RemovalRequest, unknown error) (unlistedNode, error) {
 	known, err := machines.Load(u.State)
 	if err != nil {
 		return unlistedNode{}, err
@@ -114,12 +114,12 @@ func (u *Upgrade) interruptedStandIn(r web.RemovalRequest, unknown error) (unlis
 	i := slices.IndexFunc(stored.Open, func(j record.OpenJob) bool { return j.Kind == record.KindRemoval && j.Nodes == r.Node })
 	if i >= 0 { // so it is no typo
 		gone := fmt.Errorf("%s has no file, and is no longer a member of %s", r.Node, r.Cluster)
-		return unlistedNode{}, web.Invalid(gone, "end its unfinished removal with `"+kinds.GiveUpCommand(r.Cluster, stored.Open[i].Run)+"`")
+		return unlistedNode{}, api.Invalid(gone, "end its unfinished removal with `"+kinds.GiveUpCommand(r.Cluster, stored.Open[i].Run)+"`")
 	}
 	return unlistedNode{}, unknown
 }
 
-func nodeWith(r web.RemovalRequest, address string, f identity.Facts) inventory.Node {
+func nodeWith(r api.RemovalRequest, address string, f identity.Facts) inventory.Node {
 	n := inventory.Node{Cluster: r.Cluster, Name: r.Node, IP: address, Serial: f.Serial, BoardSerial: f.BoardSerial, UUID: f.UUID, MACs: f.MACs}
 	if !n.NamesHardware() {
 		n.NodeID = f.NodeID

@@ -3,9 +3,9 @@ package cluster
 import (
 	"context"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/restore"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Restore replaces the etcd of a cluster by one with the data of a snapshot.
@@ -15,12 +15,12 @@ type Restore struct {
 }
 
 // NewRestore reads the request. by names the person who asks. The request in the options is ignored.
-func NewRestore(_ context.Context, o Options, request web.RestoreRequest, by string) (*Restore, error) {
-	o.Request = web.UpgradeRequest{Cluster: request.Cluster}
+func NewRestore(_ context.Context, o Options, request api.RestoreRequest, by string) (*Restore, error) {
+	o.Request = api.UpgradeRequest{Cluster: request.Cluster}
 	c := o.handle()
 	repository, err := o.repository(c)
 	if err != nil {
-		return nil, web.Invalid(err, "")
+		return nil, api.Invalid(err, "")
 	}
 	restore, err := restore.New(c, restore.Options{
 		Request: request, By: by, Backups: repository,
@@ -34,7 +34,7 @@ func NewRestore(_ context.Context, o Options, request web.RestoreRequest, by str
 
 // Run is for callers without a daemon. It plans the restore, and executes it if the plan has the digest of the request.
 // makeWay ends other work on the cluster, after everything has been checked (I12).
-func (r *Restore) Run(ctx context.Context, makeWay func(context.Context, web.RestorePlan) error) error {
+func (r *Restore) Run(ctx context.Context, makeWay func(context.Context, api.RestorePlan) error) error {
 	plan, err := r.Plan(ctx)
 	switch {
 	case err != nil:

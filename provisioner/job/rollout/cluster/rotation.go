@@ -4,13 +4,15 @@ import (
 	"context"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rotate"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 )
 
 // newRotation returns nil unless the cluster's bundle is in a rotation. The plan reports a bundle that cannot be read.
-func (u *Upgrade) newRotation(timeouts rollout.Timeouts) *rotate.Pass {
+func (u *Upgrade) newRotation(timeouts guard.Timeouts) *rotate.Pass {
 	for _, n := range u.live.Nodes() {
 		if !n.GeneratesConfig() {
 			continue
@@ -31,7 +33,7 @@ func (u *Upgrade) noteRotation() error {
 	case u.rotation != nil && u.automatic:
 		return u.rotation.Begin()
 	case u.rotation != nil: // what only the inventory allows must not outlast it as a flag
-		return u.rotation.BeginWithFlags(commandline.OfRotation(u.asked).Flags)
+		return u.rotation.BeginWithFlags(api.RotationCommand(u.asked).Flags)
 	case u.kind().Configures:
 		return rotate.Forget(u.live)
 	}
@@ -45,9 +47,9 @@ func (u *Upgrade) addStalePods(ctx context.Context, plan *rollout.Plan) {
 	}
 	switch pods, err := u.rotation.StalePods(ctx); {
 	case err != nil:
-		plan.Findings = append(plan.Findings, rollout.Find(rollout.CodeKubernetesAPI, "", "the pods that may hold the old secrets cannot be listed: %v", err))
+		plan.Findings = append(plan.Findings, finding.Find(finding.CodeKubernetesAPI, "", "the pods that may hold the old secrets cannot be listed: %v", err))
 	case len(pods) > 0:
 		plan.Rotation.StalePods = pods
-		plan.Findings = append(plan.Findings, rollout.Find(rollout.CodeStalePods, "", "these pods may still hold the old secrets: %s", strings.Join(pods, ", ")))
+		plan.Findings = append(plan.Findings, finding.Find(finding.CodeStalePods, "", "these pods may still hold the old secrets: %s", strings.Join(pods, ", ")))
 	}
 }

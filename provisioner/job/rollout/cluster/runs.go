@@ -8,7 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
@@ -24,7 +24,7 @@ var _ rollout.Store = runStore{}
 // Lock claims the cluster. No other process can open a state file, because the kernel locks it until this process ends.
 func (s runStore) Lock(ctx context.Context, cluster, _ string) (func(context.Context) error, error) {
 	if err := restore.Refuse(s.u.live.Registry(), cluster); err != nil {
-		return nil, fmt.Errorf("%w: %w", guard.ErrLocked, err)
+		return nil, fmt.Errorf("%w: %w", workloads.ErrLocked, err)
 	}
 	if _, err := s.u.live.Registry().Update(cluster, func(*record.Cluster) {}); err != nil { // the rollout follows it through a rename
 		return nil, err
@@ -79,7 +79,7 @@ func (s runStore) Records(_ context.Context, cluster, run string) ([]rollout.Rec
 func (s runStore) Tell(_ context.Context, event store.Event) error { return s.u.State.Tell(event) }
 
 func (s runStore) Record(_ context.Context, record rollout.Record, event store.Event) error {
-	if s.u.kind().Version == kinds.TalosVersion && record.State == rollout.Upgraded {
+	if s.u.kind().Version == kinds.TalosVersion && record.State == lifecycle.Upgraded {
 		if err := s.u.State.SetTalosVersion(record.Cluster, record.Node, record.Target.String()); err != nil {
 			return err
 		}
@@ -87,13 +87,13 @@ func (s runStore) Record(_ context.Context, record rollout.Record, event store.E
 			return err
 		}
 	}
-	if record.State == rollout.Upgraded && record.KubernetesName != "" && !s.u.etcdNoted.Swap(true) {
+	if record.State == lifecycle.Upgraded && record.KubernetesName != "" && !s.u.etcdNoted.Swap(true) {
 		if _, err := s.u.live.Registry().NoteEtcd(record.Cluster); err != nil {
 			return err
 		}
 	}
-	if s.u.partOf != "" && record.State == rollout.Upgraded { // readers would label it as the end of the wipe
-		event.State = string(rollout.Pending)
+	if s.u.partOf != "" && record.State == lifecycle.Upgraded { // readers would label it as the end of the wipe
+		event.State = string(lifecycle.Pending)
 	}
 	return s.u.State.RecordUpgrade(record.Cluster, record.Node, record, event)
 }

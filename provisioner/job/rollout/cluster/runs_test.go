@@ -7,6 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -22,13 +23,13 @@ func TestTheStatusHasTheVersionOfTheLastFinishedTalosUpgrade(t *testing.T) {
 	}
 	for _, step := range []struct {
 		software     rollout.Software
-		state        rollout.State
+		state        lifecycle.State
 		target, want string
 	}{
-		{rollout.SoftwareTalos, rollout.Rebooting, "v1.13.9", "v1.12.4"},
-		{rollout.SoftwareTalos, rollout.Upgraded, "v1.13.9", "v1.13.9"},
-		{rollout.SoftwareKubernetes, rollout.Upgraded, "v1.36.0", "v1.13.9"},
-		{rollout.SoftwareTalos, rollout.Failed, "v1.14.1", "v1.13.9"},
+		{rollout.SoftwareTalos, lifecycle.Rebooting, "v1.13.9", "v1.12.4"},
+		{rollout.SoftwareTalos, lifecycle.Upgraded, "v1.13.9", "v1.13.9"},
+		{rollout.SoftwareKubernetes, lifecycle.Upgraded, "v1.36.0", "v1.13.9"},
+		{rollout.SoftwareTalos, lifecycle.Failed, "v1.14.1", "v1.13.9"},
 	} {
 		target, err := release.ParseVersion(step.target)
 		if err != nil {

@@ -6,11 +6,12 @@ import (
 	"io/fs"
 
 	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/backup"
 	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 func (c *Config) plainFolder() backup.Plain {
@@ -41,7 +42,7 @@ func (s snapshots) Take(ctx context.Context, _ string) (string, error) {
 }
 
 // storageFindings returns why the snapshot would fail. command starts the same job without one.
-func (u *Upgrade) storageFindings(ctx context.Context, o rollout.Options, command string) []rollout.Finding {
+func (u *Upgrade) storageFindings(ctx context.Context, o rollout.Options, command string) []finding.Finding {
 	s, configured := o.Snapshots.(snapshots)
 	if !configured {
 		return nil
@@ -54,16 +55,16 @@ func (u *Upgrade) storageFindings(ctx context.Context, o rollout.Options, comman
 	if err == nil {
 		return nil
 	}
-	f := rollout.Find(rollout.CodeSnapshot, "", "the etcd snapshot cannot be stored: %v", err)
+	f := finding.Find(finding.CodeSnapshot, "", "the etcd snapshot cannot be stored: %v", err)
 	if o.SnapshotOptional {
-		f.Blocks, f.Hint = rollout.ScopeNote, "fix that first if you want a snapshot; otherwise the job goes on without one"
-		return []rollout.Finding{f}
+		f.Blocks, f.Hint = finding.ScopeNote, "fix that first if you want a snapshot; otherwise the job goes on without one"
+		return []finding.Finding{f}
 	}
 	f.Hint = "fix the backup storage; or, if this cannot wait, go without a snapshot: `" + command + "`"
 	if u.noBMC && (errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist)) { // a comparison in a pipeline lacks the daemon's key
-		f.Blocks = rollout.ScopeNote
+		f.Blocks = finding.ScopeNote
 	}
-	return []rollout.Finding{f}
+	return []finding.Finding{f}
 }
 
 // checkSnapshotStorage refuses a plan that would change the workers and then stop at its snapshot (I12). A repair goes on
@@ -74,7 +75,7 @@ func (u *Upgrade) checkSnapshotStorage(ctx context.Context, o rollout.Options, p
 	}
 	waived := u.asked
 	waived.NoSnapshot = true
-	command := commandline.OfRollout(u.kind(), waived)
+	command := api.RolloutCommand(u.kind(), waived)
 	if plan.Continues != "" {
 		command = advice.Resume.Of(plan.Cluster).With("--no-snapshot").String()
 	}
@@ -86,14 +87,14 @@ func (u *Upgrade) checkSnapshotStorage(ctx context.Context, o rollout.Options, p
 }
 
 // snapshotFindings is checkSnapshotStorage for the removal of a living node.
-func (r *Removal) snapshotFindings(ctx context.Context, s situation) []rollout.Finding {
+func (r *Removal) snapshotFindings(ctx context.Context, s situation) []finding.Finding {
 	switch {
 	case r.options.Snapshots == nil || s.Running.Role != rollout.ControlPlane && s.Etcd.Member != observation.Yes:
 		return nil
 	case r.NoSnapshot:
-		return []rollout.Finding{rollout.Find(rollout.CodeNoSnapshot, r.node.Name, "accepted risk (--no-snapshot): it is removed without an etcd snapshot")}
+		return []finding.Finding{finding.Find(finding.CodeNoSnapshot, r.node.Name, "accepted risk (--no-snapshot): it is removed without an etcd snapshot")}
 	}
 	waived := r.RemovalRequest
 	waived.NoSnapshot = true
-	return r.u.storageFindings(ctx, r.options, commandline.OfRemoval(waived))
+	return r.u.storageFindings(ctx, r.options, api.RemovalCommand(waived))
 }

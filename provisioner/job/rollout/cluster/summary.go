@@ -7,14 +7,15 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Summary returns what a plan changes, and what keeps it from doing so.
-func Summary(plan rollout.Plan) web.Rollout {
-	r := web.Rollout{
+func Summary(plan rollout.Plan) api.Rollout {
+	r := api.Rollout{
 		Kind: kinds.Of(plan.Software).Name, Target: plan.Target.String(), Findings: obstacles(plan),
 		Reboots: plan.Reboots, EstimatedMinutes: plan.EstimatedMinutes, Snapshot: plan.Snapshot, Opens: plan.Opens,
 	}
@@ -34,30 +35,30 @@ func Summary(plan rollout.Plan) web.Rollout {
 			r.Nodes = append(r.Nodes, summarizeNode(plan, n))
 		}
 	}
-	noted := []rollout.Code{rollout.CodeManifest, rollout.CodeManifestsSkipped, rollout.CodeInstallUnapplied, rollout.CodeUntested, rollout.CodeNotChecked}
+	noted := []finding.Code{finding.CodeManifest, finding.CodeManifestsSkipped, finding.CodeInstallUnapplied, finding.CodeUntested, finding.CodeNotChecked}
 	for _, f := range plan.Findings {
 		if slices.Contains(noted, f.Code) {
 			r.Notes = append(r.Notes, f.Text)
 		}
-		r.Untested = r.Untested || f.Code == rollout.CodeUntested
+		r.Untested = r.Untested || f.Code == finding.CodeUntested
 	}
 	return r
 }
 
 // isAhead reports whether a node runs a newer version than the target, and no downgrade is proposed for it.
 func isAhead(plan rollout.Plan, n rollout.PlanNode) bool {
-	mustStay := slices.ContainsFunc(n.Findings, func(f rollout.Finding) bool {
-		return f.Code == rollout.CodeTalosTooNew || f.Code == rollout.CodeKubernetesDowngrade
+	mustStay := slices.ContainsFunc(n.Findings, func(f finding.Finding) bool {
+		return f.Code == finding.CodeTalosTooNew || f.Code == finding.CodeKubernetesDowngrade
 	})
 
 	return mustStay && n.Version.Compare(plan.Target) > 0
 }
 
-func summarizeNode(plan rollout.Plan, n rollout.PlanNode) web.RolloutNode {
+func summarizeNode(plan rollout.Plan, n rollout.PlanNode) api.RolloutNode {
 	if kinds.Of(plan.Software).Configures {
-		return web.RolloutNode{Node: n.Node, Change: strings.Join(n.Keys, ", "), Reboots: len(n.Stops)}
+		return api.RolloutNode{Node: n.Node, Change: strings.Join(n.Keys, ", "), Reboots: len(n.Stops)}
 	}
-	node, stops := web.RolloutNode{Node: n.Node, Change: plan.Software.At(n.Version)}, n.Stops
+	node, stops := api.RolloutNode{Node: n.Node, Change: plan.Software.At(n.Version)}, n.Stops
 	if kinds.Of(plan.Software).Version == kinds.TalosVersion {
 		node.Reboots = len(stops)
 	}
@@ -84,12 +85,12 @@ func Uncompared(plan rollout.Plan) []string {
 	var silent, others []string
 	rejecting := map[string][]string{} // by the remedy
 	for _, n := range plan.Nodes {
-		if i := slices.IndexFunc(n.Findings, func(f rollout.Finding) bool { return f.Code == rollout.CodeWrongCluster }); i >= 0 && n.Action != rollout.ActionExclude {
+		if i := slices.IndexFunc(n.Findings, func(f finding.Finding) bool { return f.Code == finding.CodeWrongCluster }); i >= 0 && n.Action != rollout.ActionExclude {
 			rejecting[n.Findings[i].Hint] = append(rejecting[n.Findings[i].Hint], n.Node)
 			continue
 		}
 		for _, f := range n.Findings {
-			if f.Code == rollout.CodeConfigUnknown || f.Code == rollout.CodeWrongMachine {
+			if f.Code == finding.CodeConfigUnknown || f.Code == finding.CodeWrongMachine {
 				others = append(others, n.Node+": "+f.Text)
 			}
 		}

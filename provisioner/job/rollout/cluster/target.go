@@ -11,9 +11,9 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func (u *Upgrade) kind() kinds.Kind { return kinds.Of(u.software) }
@@ -28,19 +28,19 @@ func (u *Upgrade) chooseTarget(ctx context.Context) error {
 	case kind.Configures:
 		u.follows = true
 		if u.proposal == nil && !anyHasConfig(u.Tree.Nodes, u.Request.Cluster) {
-			return web.Invalid(errors.New("no node of "+u.Request.Cluster+" has a machine config in the inventory: set secretsBundle or machineConfig"), "")
+			return api.Invalid(errors.New("no node of "+u.Request.Cluster+" has a machine config in the inventory: set secretsBundle or machineConfig"), "")
 		}
 		return nil
 	case !kind.Versioned():
 		u.follows = false // the inventory has no target for it
 		return nil
-	case u.Request.ToKubernetes == web.FromInventory:
+	case u.Request.ToKubernetes == api.FromInventory:
 		return u.followInventory("--kubernetes")
 	case u.Request.ToKubernetes != "":
 		return u.chooseKubernetes()
 	case u.Request.To != "":
 		if u.target, err = release.ParseVersion(u.Request.To); err != nil {
-			return web.Invalid(fmt.Errorf("--to: %w", err), "")
+			return api.Invalid(fmt.Errorf("--to: %w", err), "")
 		}
 		return nil
 	case u.Request.Continue:
@@ -49,7 +49,7 @@ func (u *Upgrade) chooseTarget(ctx context.Context) error {
 			return err
 		}
 		if !found || !run.Finished.IsZero() {
-			return web.Invalid(errors.New("there is no unfinished upgrade of "+u.Request.Cluster+": start one without --continue"), "")
+			return api.Invalid(errors.New("there is no unfinished upgrade of "+u.Request.Cluster+": start one without --continue"), "")
 		}
 		u.software, u.target, u.follows = run.Software, run.Target, u.follows || run.Follows
 		return nil
@@ -78,7 +78,7 @@ func (u *Upgrade) followInventory(flag string) error {
 	versions := slices.Sorted(maps.Keys(byVersion))
 	if len(versions) == 1 && versions[0] != "" {
 		if u.target, err = release.ParseVersion(versions[0]); err != nil {
-			return web.Invalid(fmt.Errorf("%s: %w", u.kind().Version, err), "")
+			return api.Invalid(fmt.Errorf("%s: %w", u.kind().Version, err), "")
 		}
 		return nil
 	}
@@ -86,7 +86,7 @@ func (u *Upgrade) followInventory(flag string) error {
 	for _, v := range versions {
 		groups = append(groups, cmp.Or(v, "none")+": "+shorten(byVersion[v]))
 	}
-	return web.Invalid(fmt.Errorf("the nodes have different versions in the inventory (%s): specify the target with %s, or skip nodes with --exclude",
+	return api.Invalid(fmt.Errorf("the nodes have different versions in the inventory (%s): specify the target with %s, or skip nodes with --exclude",
 		strings.Join(groups, "; "), flag), "")
 }
 

@@ -5,18 +5,18 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/cluster/unmanaged"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // membersTimeout limits a request for the members of etcd or Kubernetes. Neither answers without a quorum.
 const membersTimeout = 8 * time.Second
 
 // Unmanaged returns the members of the cluster that have no file. It must be called after Compare.
-func (u *Upgrade) Unmanaged(ctx context.Context) ([]web.UnmanagedMember, error) {
+func (u *Upgrade) Unmanaged(ctx context.Context) ([]api.UnmanagedMember, error) {
 	members, err := u.findUnmanaged(ctx)
 	return unmanaged.Describe(members), err
 }

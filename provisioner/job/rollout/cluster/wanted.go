@@ -11,15 +11,15 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/components"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Requests returns the upgrades that together take a cluster to its inventory: one for each version of Talos, one for
 // Kubernetes, and one for the machine configs. Their plans show whether anything differs.
-func Requests(tree *inventory.Tree, cluster string) []web.UpgradeRequest {
+func Requests(tree *inventory.Tree, cluster string) []api.UpgradeRequest {
 	byVersion, all, kubernetes := map[string][]string{}, 0, false
 	for _, n := range tree.Nodes {
 		if n.Cluster == cluster {
@@ -28,9 +28,9 @@ func Requests(tree *inventory.Tree, cluster string) []web.UpgradeRequest {
 		}
 	}
 	delete(byVersion, "")
-	requests := make([]web.UpgradeRequest, 0, len(byVersion)+1)
+	requests := make([]api.UpgradeRequest, 0, len(byVersion)+1)
 	for _, version := range slices.Sorted(maps.Keys(byVersion)) {
-		r := web.UpgradeRequest{Cluster: cluster, Stops: true}
+		r := api.UpgradeRequest{Cluster: cluster, Stops: true}
 		if names := byVersion[version]; len(names) < all {
 			r.Nodes = strings.Join(names, ",")
 		}
@@ -39,10 +39,10 @@ func Requests(tree *inventory.Tree, cluster string) []web.UpgradeRequest {
 	if kubernetes {
 		// Nobody reads the plan of these upgrades, so they delete nothing unless the cluster's section says so.
 		manifests := cmp.Or(string(tree.Policy(cluster).Manifests), string(components.ManifestsApply))
-		requests = append(requests, web.UpgradeRequest{Cluster: cluster, Stops: true, ToKubernetes: web.FromInventory, Manifests: manifests})
+		requests = append(requests, api.UpgradeRequest{Cluster: cluster, Stops: true, ToKubernetes: api.FromInventory, Manifests: manifests})
 	}
 	if anyHasConfig(tree.Nodes, cluster) { // last, because a config may have keys of the new version
-		requests = append(requests, web.UpgradeRequest{Cluster: cluster, Config: true})
+		requests = append(requests, api.UpgradeRequest{Cluster: cluster, Config: true})
 	}
 	return requests
 }

@@ -12,22 +12,22 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/diskwipe"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Wipe wipes data disks of one node. It stores nothing by which a daemon could continue it.
 type Wipe struct {
 	nodeJob
-	request web.WipeRequest
+	request api.WipeRequest
 	method  talos.WipeMethod
 
 	// The following fields are set by Plan.
@@ -39,20 +39,20 @@ type Wipe struct {
 }
 
 // NewWipe reads the request. The request in the options is ignored.
-func NewWipe(ctx context.Context, o Options, r web.WipeRequest) (*Wipe, error) {
+func NewWipe(ctx context.Context, o Options, r api.WipeRequest) (*Wipe, error) {
 	method, err := preflight.ParseMethod("method", cmp.Or(r.Method, string(talos.WipeFast)))
 	if err != nil {
-		return nil, web.Invalid(err, "")
+		return nil, api.Invalid(err, "")
 	}
-	o.Request = web.UpgradeRequest{
+	o.Request = api.UpgradeRequest{
 		Cluster: r.Cluster, OutsideWindow: r.OutsideWindow, NoDrain: r.NoDrain, NoHealth: r.NoHealth, NoSnapshot: r.NoSnapshot, SingleNode: r.SingleNode,
 		EvictBarePods: r.EvictBarePods, DrainTimeout: r.DrainTimeout, AcceptDegradedStorage: r.AcceptDegradedStorage,
 	}
 	u := newUpgrade(ctx, o)
-	w := &Wipe{request: r, method: method, nodeJob: nodeJob{id: lifecycle.NewRunID(time.Now()), live: u.live, u: u, again: commandline.OfWipe(r), state: rollout.Upgrading}}
+	w := &Wipe{request: r, method: method, nodeJob: nodeJob{id: lifecycle.NewRunID(time.Now()), live: u.live, u: u, again: api.WipeCommand(r), state: lifecycle.Upgrading}}
 	var known bool
 	if w.node, known = u.live.FindMember(func(n inventory.Node) bool { return n.Name == r.Node }); !known {
-		return nil, web.Invalid(fmt.Errorf("the inventory has no node %s in %s", r.Node, r.Cluster), "")
+		return nil, api.Invalid(fmt.Errorf("the inventory has no node %s in %s", r.Node, r.Cluster), "")
 	}
 	for _, n := range u.live.Nodes() {
 		if n.Name != r.Node {
@@ -66,11 +66,11 @@ func NewWipe(ctx context.Context, o Options, r web.WipeRequest) (*Wipe, error) {
 }
 
 // Plan looks at the node and its disks, and changes nothing.
-func (w *Wipe) Plan(ctx context.Context) (web.WipePlan, error) {
+func (w *Wipe) Plan(ctx context.Context) (api.WipePlan, error) {
 	w.live.Reload(ctx)
 	m, err := w.live.Observe(ctx, observation.Target{Node: w.node, BMC: w.live.AskBMC, Loss: true, Trusts: func(store.Node) bool { return true }})
 	if err != nil {
-		return web.WipePlan{}, err
+		return api.WipePlan{}, err
 	}
 	w.readDisks(ctx, m)
 	if m.Usage != nil {
@@ -81,14 +81,14 @@ func (w *Wipe) Plan(ctx context.Context) (web.WipePlan, error) {
 	_, refusals := preflight.Check(m, preflight.WipeData, w.consent)
 	if refusals == nil { // the disks of another machine would only confuse
 		if refusals, err = w.planDisks(); err != nil {
-			return web.WipePlan{}, err
+			return api.WipePlan{}, err
 		}
 	}
 	found := w.preflightFindings(refusals...)
 	if m.System != observation.Maintenance {
 		more, err := w.planGuards(ctx)
 		if err != nil {
-			return web.WipePlan{}, err
+			return api.WipePlan{}, err
 		}
 		found = append(found, more...)
 	}
@@ -102,7 +102,7 @@ func (w *Wipe) commandWith(volumes []string) string {
 	request.Method = string(w.consent.Data.FindSufficientMethod(w.machine))
 	request.NoDrain = request.NoDrain || w.lacksLease()
 
-	return commandline.OfWipe(request)
+	return api.WipeCommand(request)
 }
 
 // lacksLease reports whether the wipe of a running node would fail at the cluster's Lease. It needs no drain, and so no more of
@@ -119,22 +119,22 @@ func (w *Wipe) planDisks() (refusals []preflight.Refusal, err error) {
 	w.consent.Data = preflight.DataWipe{Method: w.method, Reboot: w.request.Reboot}
 	if w.machine.Usage != nil {
 		if w.consent.Data.Disks, err = preflight.SelectDisks(w.machine, w.request.Disks); err != nil {
-			return nil, web.Invalid(err, "")
+			return nil, api.Invalid(err, "")
 		}
 		w.request.Disks = diskwipe.StableNames(w.consent.Data.Disks)
-		w.again = commandline.OfWipe(w.request)
+		w.again = api.WipeCommand(w.request)
 	}
 	_, refusals = preflight.Check(w.machine, preflight.WipeData, w.consent)
 	return refusals, nil
 }
 
 // planGuards returns what the cluster has against the wipe of a member, and plans its reboot if it needs one.
-func (w *Wipe) planGuards(ctx context.Context) ([]rollout.Finding, error) {
+func (w *Wipe) planGuards(ctx context.Context) ([]finding.Finding, error) {
 	switch run, stored, err := (runStore{w.u}).Run(ctx, w.node.Cluster); {
 	case err != nil:
 		return nil, err
 	case stored && run.Finished.IsZero(): // it may be the reboot of this wipe, and the reason why the node is silent
-		return []rollout.Finding{{Code: CodeUnfinished, Blocks: rollout.ScopeRun, Text: "a rollout of the cluster is unfinished: " + run.ID, Hint: "first run " + advice.Resume.Of(w.node.Cluster).Inline()}}, nil
+		return []finding.Finding{{Code: CodeUnfinished, Blocks: finding.ScopeRun, Text: "a rollout of the cluster is unfinished: " + run.ID, Hint: "first run " + advice.Resume.Of(w.node.Cluster).Inline()}}, nil
 	case w.machine.System != observation.Configured:
 		return nil, nil
 	}
@@ -143,7 +143,7 @@ func (w *Wipe) planGuards(ctx context.Context) ([]rollout.Finding, error) {
 		return nil, err
 	}
 	if w.lacksLease() {
-		f := rollout.Find(rollout.CodeKubernetesAPI, "", "%v", w.machine.Claims.Err)
+		f := finding.Find(finding.CodeKubernetesAPI, "", "%v", w.machine.Claims.Err)
 		f.Hint = "bring it back, or go on without the cluster's Lease by adding --no-drain"
 		found = append(found, f)
 	}
@@ -156,7 +156,7 @@ func (w *Wipe) planGuards(ctx context.Context) ([]rollout.Finding, error) {
 
 // planReboot plans an ordinary rollout, so that the node is drained and etcd keeps its quorum (I13, I17). Only its order to reboot
 // is another one. So after an interruption, `provision resume` brings the node back, and wipes nothing.
-func (w *Wipe) planReboot(ctx context.Context) (found []rollout.Finding, err error) {
+func (w *Wipe) planReboot(ctx context.Context) (found []finding.Finding, err error) {
 	o := w.u.Options
 	o.Request.Reboot, o.Request.Nodes = true, w.node.Name
 	u := newUpgrade(w.u.ctx, o)
@@ -169,30 +169,30 @@ func (w *Wipe) planReboot(ctx context.Context) (found []rollout.Finding, err err
 	for _, f := range w.rebootPlan.All() {
 		f.Hint = kinds.OmitExclude(string(f.Code), f.Hint)
 		switch {
-		case f.Code == rollout.CodeCheckPassed, f.Code == rollout.CodeCheckFailed: // guardFindings has them
-		case f.Blocks == rollout.ScopeRun, f.Node == w.node.Name, f.Node == "":
+		case f.Code == finding.CodeCheckPassed, f.Code == finding.CodeCheckFailed: // guardFindings has them
+		case f.Blocks == finding.ScopeRun, f.Node == w.node.Name, f.Node == "":
 			found = append(found, f)
 		}
 	}
 	if !w.rebootPlan.Has(rollout.ActionUpgrade) && !slices.ContainsFunc(found, isRefusal) {
-		found = append(found, rollout.Find(rollout.CodeUnreachable, w.node.Name, "it cannot be rebooted now"))
+		found = append(found, finding.Find(finding.CodeUnreachable, w.node.Name, "it cannot be rebooted now"))
 	}
 	return found, nil
 }
 
-func isRefusal(f rollout.Finding) bool { return f.Blocks != rollout.ScopeNote }
+func isRefusal(f finding.Finding) bool { return f.Blocks != finding.ScopeNote }
 
 // describe returns the plan for people. One with a refusal has no digest, so no request can confirm it.
-func (w *Wipe) describe(found []rollout.Finding) web.WipePlan {
+func (w *Wipe) describe(found []finding.Finding) api.WipePlan {
 	m, data := w.machine, w.consent.Data
-	plan := web.WipePlan{
+	plan := api.WipePlan{
 		Cluster: w.node.Cluster, Node: w.node.Name, Host: m.Host, Maintenance: m.System == observation.Maintenance, Method: string(w.method),
-		Disks: append([]store.DataDisk{}, data.Disks...), Reboots: w.reboot != nil, Steps: []string{}, Refusals: []web.Obstacle{},
+		Disks: append([]store.DataDisk{}, data.Disks...), Reboots: w.reboot != nil, Steps: []string{}, Refusals: []api.Obstacle{},
 	}
 	for _, f := range found {
 		if isRefusal(f) {
-			plan.Refusals = append(plan.Refusals, web.Obstacle{Code: string(f.Code), Text: strings.TrimPrefix(f.Node+": "+f.Text, ": "), Hint: f.Hint})
-		} else if f.Code != rollout.CodeCheckPassed {
+			plan.Refusals = append(plan.Refusals, api.Obstacle{Code: string(f.Code), Text: strings.TrimPrefix(f.Node+": "+f.Text, ": "), Hint: f.Hint})
+		} else if f.Code != finding.CodeCheckPassed {
 			plan.Notes = append(plan.Notes, f.Text)
 		}
 	}
@@ -220,32 +220,32 @@ func (w *Wipe) describe(found []rollout.Finding) web.WipePlan {
 }
 
 // remedy returns the command with the flags that lift all refusals, or "" if a flag does not lift one of them.
-func (w *Wipe) remedy(found []rollout.Finding) string {
+func (w *Wipe) remedy(found []finding.Finding) string {
 	r, m := w.request, w.machine
 	for _, f := range found {
 		switch {
 		case !isRefusal(f):
-		case f.Code == rollout.Code(preflight.CodeCephLabels):
+		case f.Code == finding.Code(preflight.CodeCephLabels):
 			r.Method = string(talos.WipeZeroes)
-		case f.Code == rollout.Code(preflight.CodeDiskBusy) && m.System == observation.Configured:
+		case f.Code == finding.Code(preflight.CodeDiskBusy) && m.System == observation.Configured:
 			r.Reboot = true
-		case f.Code == rollout.Code(preflight.CodeVolumes) && m.VolumesErr == nil:
+		case f.Code == finding.Code(preflight.CodeVolumes) && m.VolumesErr == nil:
 			r.WipeVolumes = strings.Join(preflight.NameData(m, preflight.WipeData, w.consent), ",")
-		case f.Code == rollout.CodeKubernetesAPI && w.lacksLease():
+		case f.Code == finding.CodeKubernetesAPI && w.lacksLease():
 			r.NoDrain = true
 		case f.Code == CodeWindow:
 			r.OutsideWindow = true
-		case f.Code == rollout.CodeCheckFailed:
+		case f.Code == finding.CodeCheckFailed:
 			r.SkipChecks = true
-		case f.Code == rollout.CodeStorageDegraded:
+		case f.Code == finding.CodeStorageDegraded:
 			r.AcceptDegradedStorage = true
-		case f.Code == rollout.CodeSnapshot:
+		case f.Code == finding.CodeSnapshot:
 			r.NoSnapshot = true
-		case f.Code == rollout.CodeSingleNode:
+		case f.Code == finding.CodeSingleNode:
 			r.SingleNode = true
 		default:
 			return ""
 		}
 	}
-	return commandline.OfWipe(r)
+	return api.WipeCommand(r)
 }

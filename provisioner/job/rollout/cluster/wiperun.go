@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // Run carries out the last plan. Its error wraps rollout.ErrFailed only if the node has not come back from its reboot as it should.
@@ -75,8 +76,8 @@ func (w *Wipe) runReboot(ctx context.Context) error {
 		}
 		return w.wipeInReset(ctx, permit)
 	}
-	w.state = rollout.Rebooting
-	defer func() { w.state = rollout.Upgrading }()
+	w.state = lifecycle.Rebooting
+	defer func() { w.state = lifecycle.Upgrading }()
 	if result, err := w.reboot.Run(ctx, w.rebootPlan); err != nil {
 		w.abandonUnbegunReboot(context.WithoutCancel(ctx), result)
 		return fmt.Errorf("reboot %s for its wipe: %w", w.node.Name, err)
@@ -87,7 +88,7 @@ func (w *Wipe) runReboot(ctx context.Context) error {
 // abandonUnbegunReboot ends a reboot that has not touched the node. It would block the next attempt, and reboot for nothing.
 func (w *Wipe) abandonUnbegunReboot(ctx context.Context, result rollout.Result) {
 	begun := slices.ContainsFunc(result.Nodes, func(n rollout.Record) bool {
-		return n.Cordoned || !slices.Contains([]rollout.State{rollout.Pending, rollout.Held, rollout.Gated}, n.State)
+		return n.Cordoned || !slices.Contains([]lifecycle.State{lifecycle.Pending, lifecycle.Held, lifecycle.Gated}, n.State)
 	})
 	if begun || len(result.Nodes) == 0 {
 		return
@@ -116,7 +117,7 @@ func (c *wipeChange) Plan(_ context.Context, s rollout.Survey) (rollout.Plan, []
 		return empty, nil, live.Refused("refused: " + w.node.Name + ": " + s.Machines[i].Held)
 	}
 	record := rollout.Record{
-		Cluster: w.node.Cluster, Node: w.node.Name, Run: w.id, Host: w.machine.Host, Role: w.machine.Running.Role, State: rollout.Pending,
+		Cluster: w.node.Cluster, Node: w.node.Name, Run: w.id, Host: w.machine.Host, Role: w.machine.Running.Role, State: lifecycle.Pending,
 		Disruption: rollout.DisruptionNone, Component: "disks", Message: "a wipe of " + diskwipe.Names(w.consent.Data.Disks),
 	}
 	return empty, []rollout.Task{{Record: record, Losses: w.consent.Data.Losses()}}, nil

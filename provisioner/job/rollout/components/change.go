@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -58,7 +59,7 @@ func (n node) install(ctx context.Context, w *rollout.Work, part talos.Component
 	}
 	configured.wanted, configured.wantedErr = n.r.wantedImages(n.record.Node)
 	for _, f := range n.r.pinFindings(configured, part, nil) { // no plan has checked a task that is resumed
-		if f.Blocks == rollout.ScopeRun {
+		if f.Blocks == finding.ScopeRun {
 			return rollout.Failure(rollout.VerdictComponent, "%s; %s", f.Text, f.Hint)
 		}
 	}

@@ -8,23 +8,24 @@ import (
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/talos/versions"
 )
 
 // clusterFindings returns the reasons that concern the whole cluster, and not a single node.
-func (r *Runner) clusterFindings(s survey, stops []release.Version) []rollout.Finding {
+func (r *Runner) clusterFindings(s survey, stops []release.Version) []finding.Finding {
 	found := r.Fitness(s.Survey)
 	if r.isTooNew() {
 		newest := release.NewestKubernetes() + 1
-		f := rollout.Find(rollout.CodeTalosUnsupported, "", "Kubernetes %s is too new: this version of provision allows Kubernetes up to 1.%d", r.o.Target, newest)
+		f := finding.Find(finding.CodeTalosUnsupported, "", "Kubernetes %s is too new: this version of provision allows Kubernetes up to 1.%d", r.o.Target, newest)
 		f.Hint = fmt.Sprintf("set kubernetesVersion, or --kubernetes, to 1.%d or older", newest)
 
 		return append(found, f)
 	}
 	if from, known := s.oldest(controlPlaneComponents...); known && len(stops) > 1 && !r.o.Stops {
-		found = append(found, rollout.Find(rollout.CodeKubernetesPath, "", "Kubernetes can only be upgraded one minor version at a time: %s", rollout.WayOf(from, stops)))
+		found = append(found, finding.Find(finding.CodeKubernetesPath, "", "Kubernetes can only be upgraded one minor version at a time: %s", rollout.WayOf(from, stops)))
 	}
 	for _, m := range s.excluded {
 		if m.Running.Role == rollout.ControlPlane {
@@ -43,7 +44,7 @@ func (r *Runner) isTooNew() bool {
 }
 
 // untestedFindings is for a Kubernetes or a Talos that is one minor version newer than this program.
-func (r *Runner) untestedFindings(s survey) (found []rollout.Finding) {
+func (r *Runner) untestedFindings(s survey) (found []finding.Finding) {
 	target := r.o.Target
 	name := fmt.Sprintf("Kubernetes %d.%d", target.Major, target.Minor)
 
@@ -53,15 +54,15 @@ func (r *Runner) untestedFindings(s survey) (found []rollout.Finding) {
 	}
 
 	if release.JudgeKubernetes(target.Major, target.Minor) == release.Untested {
-		return []rollout.Finding{
-			rollout.Find(rollout.CodeUntested, "", "%s is untested with this version of provision, so no daemon starts the first upgrade to it", name),
-			rollout.Find(rollout.CodeNotChecked, "", "it is not checked whether Talos supports %s, and whether that has removed a flag or a feature gate in use", name),
+		return []finding.Finding{
+			finding.Find(finding.CodeUntested, "", "%s is untested with this version of provision, so no daemon starts the first upgrade to it", name),
+			finding.Find(finding.CodeNotChecked, "", "it is not checked whether Talos supports %s, and whether that has removed a flag or a feature gate in use", name),
 		}
 	}
 
 	for _, m := range s.machines {
 		if runs, _ := release.Parse(m.Running.Version); release.JudgeTalos(runs.Major, runs.Minor) == release.Untested {
-			return []rollout.Finding{rollout.Find(rollout.CodeNotChecked, "", "it is not checked whether Talos %d.%d supports %s", runs.Major, runs.Minor, name)}
+			return []finding.Finding{finding.Find(finding.CodeNotChecked, "", "it is not checked whether Talos %d.%d supports %s", runs.Major, runs.Minor, name)}
 		}
 	}
 
@@ -69,18 +70,18 @@ func (r *Runner) untestedFindings(s survey) (found []rollout.Finding) {
 }
 
 // describeLeftOut says why a control plane does not take part.
-func (r *Runner) describeLeftOut(m machine) rollout.Finding {
+func (r *Runner) describeLeftOut(m machine) finding.Finding {
 	const text = "this control plane %s, but API server versions may only differ briefly"
 
 	switch {
 	case slices.Contains(r.o.Exclude, m.Name):
-		return rollout.Find(rollout.CodeControlPlaneLeftOut, m.Name, text, "is excluded")
+		return finding.Find(finding.CodeControlPlaneLeftOut, m.Name, text, "is excluded")
 	case m.Held != "":
-		return rollout.Find(rollout.CodeControlPlaneLeftOut, m.Name, text, "is on hold ("+m.Held+")")
+		return finding.Find(finding.CodeControlPlaneLeftOut, m.Name, text, "is on hold ("+m.Held+")")
 	}
 
 	// It was on hold when the rollout was confirmed (I16). A daemon that waits only reports the text.
-	f := rollout.Find(rollout.CodeControlPlaneLeftOut, m.Name, text, "is not part of the confirmed plan")
+	f := finding.Find(finding.CodeControlPlaneLeftOut, m.Name, text, "is not part of the confirmed plan")
 	f.Text += ": " + advice.Resume.Of(r.o.Cluster).Inline() + " confirms one with it"
 	f.Hint = ""
 
@@ -88,10 +89,10 @@ func (r *Runner) describeLeftOut(m machine) rollout.Finding {
 }
 
 // nodeFindings returns the reasons not to upgrade one node.
-func (r *Runner) nodeFindings(m machine, stops []release.Version) []rollout.Finding {
+func (r *Runner) nodeFindings(m machine, stops []release.Version) []finding.Finding {
 	found := r.talosFindings(m, stops)
 	if m.err != nil {
-		return append(found, rollout.Find(rollout.CodeComponentsUnknown, m.Name, "it does not report its Kubernetes version: %v", m.err))
+		return append(found, finding.Find(finding.CodeComponentsUnknown, m.Name, "it does not report its Kubernetes version: %v", m.err))
 	}
 	for _, c := range allComponents {
 		spec, has := m.specs[c]
@@ -103,12 +104,12 @@ func (r *Runner) nodeFindings(m machine, stops []release.Version) []rollout.Find
 		switch fault, _ := faults.First(versions.NoRelease, versions.Downgrade); fault.Rule {
 		case versions.NoRelease:
 			// `config apply` never changes the version of a component, so it cannot be the remedy.
-			f := rollout.Find(rollout.CodeComponentImage, m.Name, "its %s image is %s, which has no release version as its tag", c, spec.Image)
+			f := finding.Find(finding.CodeComponentImage, m.Name, "its %s image is %s, which has no release version as its tag", c, spec.Image)
 			example := releaseOf(spec.Image, v)
-			found = append(found, variant(f, rollout.ScopeRun, "tag the image with the release that it runs, as "+example+" or "+example+"@sha256:DIGEST, "+
+			found = append(found, variant(f, finding.ScopeRun, "tag the image with the release that it runs, as "+example+" or "+example+"@sha256:DIGEST, "+
 				"both in the inventory and with "+wording.InlineCommand("talosctl", "edit", "machineconfig", "--nodes", m.Host)))
 		case versions.Downgrade:
-			f := rollout.Find(rollout.CodeKubernetesDowngrade, m.Name, "its %s is %s, which is newer than %s", c, v, r.o.Target)
+			f := finding.Find(finding.CodeKubernetesDowngrade, m.Name, "its %s is %s, which is newer than %s", c, v, r.o.Target)
 			f.Hint = "Kubernetes cannot be downgraded: set kubernetesVersion, or --kubernetes, to " + v.String() + " or newer"
 			found = append(found, f)
 		default:
@@ -123,7 +124,7 @@ func (r *Runner) nodeFindings(m machine, stops []release.Version) []rollout.Find
 
 // talosFindings reports a Talos that cannot run a version on the way. A Talos that is newer than the library may also be
 // why the components are unknown, and with them the way.
-func (r *Runner) talosFindings(m machine, stops []release.Version) []rollout.Finding {
+func (r *Runner) talosFindings(m machine, stops []release.Version) []finding.Finding {
 	if !m.Running.Reached || r.isTooNew() { // either blocks the run already
 		return nil
 	}
@@ -139,7 +140,7 @@ func (r *Runner) talosFindings(m machine, stops []release.Version) []rollout.Fin
 			err = rollout.RunsKubernetes(runs, stop.String())
 		}
 		if err != nil {
-			return []rollout.Finding{rollout.Find(rollout.CodeTalosUnsupported, m.Name, "%v", err)}
+			return []finding.Finding{finding.Find(finding.CodeTalosUnsupported, m.Name, "%v", err)}
 		}
 	}
 	return nil
@@ -147,33 +148,33 @@ func (r *Runner) talosFindings(m machine, stops []release.Version) []rollout.Fin
 
 // holdStraggler holds a worker whose Talos cannot run the version that the control planes have already. If that blocked the
 // rollout, an unfinished one would in turn block the Talos upgrade that the worker needs.
-func (r *Runner) holdStraggler(s survey, m machine) []rollout.Finding {
+func (r *Runner) holdStraggler(s survey, m machine) []finding.Finding {
 	reached, known := s.oldest(controlPlaneComponents...)
 	if !known || reached.Compare(r.o.Target) < 0 || m.Running.Role != rollout.Worker || !m.lags(talos.Kubelet, r.o.Target) {
 		return nil
 	}
 	found := r.talosFindings(m, []release.Version{r.o.Target})
 	for i := range found {
-		found[i].Blocks = rollout.ScopeNode
+		found[i].Blocks = finding.ScopeNode
 	}
 	return found
 }
 
 // kubeletFindings reports a kubelet that is too old for the version of an API server. The API server would reject it,
 // and the pods of the node would stop.
-func (r *Runner) kubeletFindings(name string, k *guard.KubernetesNode, server release.Version) []rollout.Finding {
+func (r *Runner) kubeletFindings(name string, k *workloads.KubernetesNode, server release.Version) []finding.Finding {
 	if k == nil {
 		return nil
 	}
 	faults := versions.Check(versions.Node{Images: versions.Images{talos.Kubelet: k.Kubelet}}, versions.Cluster{APIServers: []string{server.String()}})
 	if fault, lags := faults.First(versions.Behind); lags {
-		return []rollout.Finding{rollout.Find(rollout.CodeKubeletSkew, name, "its kubelet is v%s, but %s", fault.Version, fault.Reason)}
+		return []finding.Finding{finding.Find(finding.CodeKubeletSkew, name, "its kubelet is v%s, but %s", fault.Version, fault.Reason)}
 	}
 	return nil
 }
 
 // variant returns a finding with another scope and hint than those of its code.
-func variant(f rollout.Finding, scope rollout.Scope, hint string) rollout.Finding {
+func variant(f finding.Finding, scope finding.Scope, hint string) finding.Finding {
 	f.Blocks, f.Hint = scope, hint
 	return f
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -94,7 +95,7 @@ func New(o Options) (*Runner, error) {
 // Plan looks at the cluster and returns what Run would do. It changes nothing.
 func (r *Runner) Plan(ctx context.Context) (rollout.Plan, error) {
 	p, err := r.Runner.Plan(ctx)
-	if err != nil || slices.ContainsFunc(p.Findings, func(f rollout.Finding) bool { return f.Code == rollout.CodeKubernetesAPI }) {
+	if err != nil || slices.ContainsFunc(p.Findings, func(f finding.Finding) bool { return f.Code == finding.CodeKubernetesAPI }) {
 		return p, err
 	}
 	p.Findings = slices.Concat(p.Findings, r.removedKinds(ctx), r.manifestFindings(ctx, p))

@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -49,10 +50,10 @@ func (r *ConfigRunner) Plan(ctx context.Context) (rollout.Plan, error) {
 	if err != nil || i < 0 {
 		return p, err
 	}
-	f := rollout.Find(rollout.CodeManifest, "", "the manifests are applied last: %s updates the Kubernetes objects that Talos manages, "+
+	f := finding.Find(finding.CodeManifest, "", "the manifests are applied last: %s updates the Kubernetes objects that Talos manages, "+
 		"and prunes only those listed in this plan", p.Nodes[i].Node)
 	p.Findings = append(p.Findings, f)
-	if !slices.ContainsFunc(p.Findings, func(f rollout.Finding) bool { return f.Code == rollout.CodeKubernetesAPI }) {
+	if !slices.ContainsFunc(p.Findings, func(f finding.Finding) bool { return f.Code == finding.CodeKubernetesAPI }) {
 		p.Findings = append(p.Findings, r.step.rehearse(ctx, p.Nodes[i].Host)...)
 		p.Deletes = slices.Clone(r.step.rehearsal.Deletes)
 	}
@@ -66,7 +67,7 @@ func (r *ConfigRunner) Run(ctx context.Context) (rollout.Result, error) {
 	}
 	result, err := r.Runner.Run(ctx)
 	if left := r.step.rehearsal.Left; len(left) > 0 {
-		f := rollout.Find(rollout.CodeManifest, "", "these objects are kept, although they are no longer in the Talos manifests: %s", strings.Join(left, ", "))
+		f := finding.Find(finding.CodeManifest, "", "these objects are kept, although they are no longer in the Talos manifests: %s", strings.Join(left, ", "))
 		f.Hint = "delete them with kubectl; on Talos 1.13 and later, " + advice.ConfigApply.Of(result.Cluster).With("--manifests", "prune").Inline() + " does so"
 		if r.step.lacksProxy.Load() {
 			warning := r.step.warnOfMissingProxy()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -17,7 +18,7 @@ func TestOnlyAManifestThatMayStillArriveIsWaitedFor(t *testing.T) {
 		false: {Names: []string{"cni"}, Unparsable: []string{"cni"}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			timeouts := rollout.Timeouts{Call: time.Minute, Verify: 10 * time.Minute, Poll: 5 * time.Second, Stable: 3}
+			timeouts := guard.Timeouts{Call: time.Minute, Verify: 10 * time.Minute, Poll: 5 * time.Second, Stable: 3}
 			r := &Runner{o: Options{Nodes: &manifestLab{err: missing}, Options: rollout.Options{Timeouts: timeouts}}}
 			began := time.Now()
 			err := node{r: r}.awaitManifests(t.Context())

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory/release"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -52,25 +52,25 @@ func (r *Runner) wantedImages(name string) (map[talos.Component]string, error) {
 }
 
 // pinFindings says what becomes of a component that is pinned by a digest.
-func (r *Runner) pinFindings(m machine, c talos.Component, stops []release.Version) []rollout.Finding {
+func (r *Runner) pinFindings(m machine, c talos.Component, stops []release.Version) []finding.Finding {
 	runs, next := m.specs[c].Image, m.imageFor(c, r.o.Target)
-	find := func(scope rollout.Scope, hint, format string, args ...any) []rollout.Finding {
-		return []rollout.Finding{variant(rollout.Find(rollout.CodeComponentImage, m.Name, format, args...), scope, hint)}
+	find := func(scope finding.Scope, hint, format string, args ...any) []finding.Finding {
+		return []finding.Finding{variant(finding.Find(finding.CodeComponentImage, m.Name, format, args...), scope, hint)}
 	}
 	pin := "set the image to " + imageOf(next, r.o.Target) + "@sha256:DIGEST in the inventory's patch or machine config"
 	switch {
 	case digestOf(runs) == "" || next == runs:
 	case m.wantedErr != nil: // I14
-		return find(rollout.ScopeRun, "fix the error; `provision inventory validate` shows where it is",
+		return find(finding.ScopeRun, "fix the error; `provision inventory validate` shows where it is",
 			"%s is pinned by digest, and the inventory's machine config cannot be read: %v", c, m.wantedErr)
 	case digestOf(next) == digestOf(runs):
-		return find(rollout.ScopeRun, pin+", or remove the digest there",
+		return find(finding.ScopeRun, pin+", or remove the digest there",
 			"the inventory pins %s %s to the digest of %s, so the old version would keep running", c, r.o.Target, talos.ImageVersion(runs))
 	case digestOf(next) == "":
-		return find(rollout.ScopeNote, "to keep it pinned, "+pin,
+		return find(finding.ScopeNote, "to keep it pinned, "+pin,
 			"the digest pin of %s is dropped, because the inventory has no digest for %s", c, r.o.Target)
 	case len(stops) > 1 && m.lags(c, stops[len(stops)-2]):
-		return find(rollout.ScopeNote, "to pin every version, upgrade one minor version at a time",
+		return find(finding.ScopeNote, "to pin every version, upgrade one minor version at a time",
 			"%s runs the intermediate versions without a digest pin, and then %s", c, next)
 	}
 	return nil

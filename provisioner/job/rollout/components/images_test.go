@@ -7,6 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -17,18 +18,18 @@ func TestAnImageGetsTheDigestThatTheInventoryHasForTheTarget(t *testing.T) {
 		runs, wanted string
 		err          error
 		pulls        string
-		scope        rollout.Scope
+		scope        finding.Scope
 	}{
 		"new digest":         {old, pinned, nil, pinned, ""},
 		"first digest":       {"r:5000/k:v1.35.0", pinned, nil, pinned, ""},
-		"digest removed":     {old, plain, nil, plain, rollout.ScopeNote},
-		"old pin in git":     {old, old, nil, plain, rollout.ScopeNote},
-		"no config":          {"k:v1.35.0-slim@sha256:aa", "", nil, "k:v1.35.5-slim", rollout.ScopeNote},
-		"only a new tag":     {old, plain + "@sha256:aa", nil, plain + "@sha256:aa", rollout.ScopeRun},
-		"unreadable":         {old, "", errors.New("no key"), plain, rollout.ScopeRun},
+		"digest removed":     {old, plain, nil, plain, finding.ScopeNote},
+		"old pin in git":     {old, old, nil, plain, finding.ScopeNote},
+		"no config":          {"k:v1.35.0-slim@sha256:aa", "", nil, "k:v1.35.5-slim", finding.ScopeNote},
+		"only a new tag":     {old, plain + "@sha256:aa", nil, plain + "@sha256:aa", finding.ScopeRun},
+		"unreadable":         {old, "", errors.New("no key"), plain, finding.ScopeRun},
 		"unreadable, no pin": {"r:5000/k:v1.35.0", "", errors.New("no key"), plain, ""},
 		"upgraded already":   {pinned, "", nil, pinned, ""},
-		"two minor versions": {"r:5000/k:v1.33.0@sha256:aa", pinned, nil, "r:5000/k:v1.34.1 " + pinned, rollout.ScopeNote},
+		"two minor versions": {"r:5000/k:v1.33.0@sha256:aa", pinned, nil, "r:5000/k:v1.34.1 " + pinned, finding.ScopeNote},
 	} {
 		s := cluster(talos.ImageVersion(strings.Replace(tt.runs, "35.5", "35.0", 1)))
 		w := &s.machines[2]
@@ -36,7 +37,7 @@ func TestAnImageGetsTheDigestThatTheInventoryHasForTheTarget(t *testing.T) {
 		p := runner(t, "v1.35.5", fakeAPI{}, func(o *rollout.Options) {
 			o.Stops, o.Releases = true, []release.Version{{Major: 1, Minor: 34, Patch: 1}}
 		}).plan(s)
-		var scopes rollout.Scope
+		var scopes finding.Scope
 		for _, f := range p.All() {
 			scopes += f.Blocks
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -71,7 +72,7 @@ func (n node) applyManifests(ctx context.Context, w *rollout.Work) error {
 }
 
 // manifestFindings names the objects that differ from the manifests of today. The new version changes kube-proxy as well.
-func (r *Runner) manifestFindings(ctx context.Context, p rollout.Plan) []rollout.Finding {
+func (r *Runner) manifestFindings(ctx context.Context, p rollout.Plan) []finding.Finding {
 	name := manifestNode(p)
 	if name == "" || r.o.Manifests == ManifestsSkip {
 		return nil
@@ -80,7 +81,7 @@ func (r *Runner) manifestFindings(ctx context.Context, p rollout.Plan) []rollout
 }
 
 // rehearse has a finding for each object that the present manifests of a control plane would change.
-func (r *Runner) rehearse(ctx context.Context, host string) []rollout.Finding {
+func (r *Runner) rehearse(ctx context.Context, host string) []finding.Finding {
 	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 	defer cancel()
 	lines, err := r.syncManifests(ctx, host, true)
@@ -88,22 +89,22 @@ func (r *Runner) rehearse(ctx context.Context, host string) []rollout.Finding {
 	if err != nil && !isRejected {
 		lines = append(lines, "cannot determine which other objects will change: "+err.Error())
 	}
-	found := make([]rollout.Finding, 0, len(lines))
+	found := make([]finding.Finding, 0, len(lines))
 	if r.lacksProxy.Load() {
 		found = append(found, r.warnOfMissingProxy())
 	}
 	for _, line := range lines {
-		found = append(found, rollout.Find(rollout.CodeManifest, "", "%s", line))
+		found = append(found, finding.Find(finding.CodeManifest, "", "%s", line))
 	}
 	if !isRejected {
 		return found
 	}
-	scope := rollout.ScopeRun
+	scope := finding.ScopeRun
 	if r.o.Software == rollout.SoftwareConfig { // the dry run is of the old config, and the new one may be the fix
-		scope = rollout.ScopeNote
+		scope = finding.ScopeNote
 	}
 	for _, reason := range rejected.Reasons {
-		found = append(found, variant(rollout.Find(rollout.CodeManifest, "", "the dry run failed: %s", reason), scope, rejectedHint))
+		found = append(found, variant(finding.Find(finding.CodeManifest, "", "the dry run failed: %s", reason), scope, rejectedHint))
 	}
 	return found
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -38,9 +40,9 @@ func TestI14NothingIsPrunedWhileAManifestIsMissing(t *testing.T) {
 	const cni = "https://example.test/cni.yaml"
 	for _, err := range []error{nil, &talos.MissingManifestsError{Host: "cp-1", Names: []string{cni}}} {
 		l, missing := &manifestLab{err: err}, err != nil
-		r := &Runner{o: Options{Nodes: l, API: l, Options: rollout.Options{Timeouts: rollout.Timeouts{Call: time.Minute}}}}
+		r := &Runner{o: Options{Nodes: l, API: l, Options: rollout.Options{Timeouts: guard.Timeouts{Call: time.Minute}}}}
 		found := r.manifestFindings(t.Context(), rollout.Plan{Nodes: []rollout.PlanNode{{Node: "cp-1", Role: rollout.ControlPlane}}})
-		if named := slices.ContainsFunc(found, func(f rollout.Finding) bool { return strings.Contains(f.Text, cni) }); named != missing {
+		if named := slices.ContainsFunc(found, func(f finding.Finding) bool { return strings.Contains(f.Text, cni) }); named != missing {
 			t.Errorf("missing %t: the plan has %v", missing, found)
 		}
 		if _, err := r.syncManifests(t.Context(), "cp-1", false); err != nil {
@@ -57,9 +59,9 @@ func TestI14NothingIsPrunedWhileAManifestIsMissing(t *testing.T) {
 
 func TestARejectedManifestBlocksAnUpgradeButNotTheConfigThatFixesIt(t *testing.T) {
 	t.Parallel()
-	for software, scope := range map[rollout.Software]rollout.Scope{rollout.SoftwareKubernetes: rollout.ScopeRun, rollout.SoftwareConfig: rollout.ScopeNote} {
+	for software, scope := range map[rollout.Software]finding.Scope{rollout.SoftwareKubernetes: finding.ScopeRun, rollout.SoftwareConfig: finding.ScopeNote} {
 		l := &manifestLab{answer: &kubernetes.RejectedError{Reasons: []string{"Service a", "Service b"}}}
-		r := &Runner{o: Options{Nodes: l, API: l, Options: rollout.Options{Software: software, Timeouts: rollout.Timeouts{Call: time.Minute}}}}
+		r := &Runner{o: Options{Nodes: l, API: l, Options: rollout.Options{Software: software, Timeouts: guard.Timeouts{Call: time.Minute}}}}
 		if found := r.rehearse(t.Context(), "cp-1"); len(found) != 2 || found[0].Blocks != scope || !strings.Contains(found[1].Text, "Service b") {
 			t.Errorf("%s: %v", software, found)
 		}
@@ -69,7 +71,7 @@ func TestARejectedManifestBlocksAnUpgradeButNotTheConfigThatFixesIt(t *testing.T
 func TestARejectedManifestIsNotRetried(t *testing.T) {
 	t.Parallel()
 	l := &manifestLab{answer: &kubernetes.RejectedError{Reasons: []string{"Service a"}}}
-	r := &Runner{o: Options{Nodes: l, API: l, Options: rollout.Options{Timeouts: rollout.Timeouts{Call: time.Minute, Verify: time.Minute, Poll: time.Second}}}}
+	r := &Runner{o: Options{Nodes: l, API: l, Options: rollout.Options{Timeouts: guard.Timeouts{Call: time.Minute, Verify: time.Minute, Poll: time.Second}}}}
 	if err := (node{r: r}).applyManifests(t.Context(), nil); err == nil || len(l.synced) != 1 {
 		t.Errorf("%d attempts: %v", len(l.synced), err)
 	}

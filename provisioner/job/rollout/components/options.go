@@ -11,7 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory/release"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -92,7 +92,7 @@ func settingsOf(c talos.Component, spec talos.ComponentSpec) []setting {
 }
 
 // optionFindings reports the options with which a component would not start, and the gates for which that is unknown.
-func optionFindings(cluster, node string, c talos.Component, spec talos.ComponentSpec, from, to release.Version) []rollout.Finding {
+func optionFindings(cluster, node string, c talos.Component, spec talos.ComponentSpec, from, to release.Version) []finding.Finding {
 	if from.Minor >= to.Minor {
 		return nil
 	}
@@ -115,14 +115,14 @@ func optionFindings(cluster, node string, c talos.Component, spec talos.Componen
 			unchecked = append(unchecked, "any in the files of --config-dir")
 		}
 	}
-	var found []rollout.Finding
+	var found []finding.Finding
 	if len(gone) > 0 {
-		f := rollout.Find(rollout.CodeObsolete, node, "%s %s would not start with %s", c, to, strings.Join(gone, ", "))
-		found = append(found, variant(f, rollout.ScopeRun, "remove these settings from the machine config, and run "+advice.ConfigApply.Of(cluster).Inline()+" before the upgrade"))
+		f := finding.Find(finding.CodeObsolete, node, "%s %s would not start with %s", c, to, strings.Join(gone, ", "))
+		found = append(found, variant(f, finding.ScopeRun, "remove these settings from the machine config, and run "+advice.ConfigApply.Of(cluster).Inline()+" before the upgrade"))
 	}
 	if len(unchecked) > 0 {
-		f := rollout.Find(rollout.CodeObsoleteUnknown, node, "these feature gates of %s are unchecked for %s: %s", c, to, strings.Join(unchecked, ", "))
-		found = append(found, variant(f, rollout.ScopeNote, fmt.Sprintf("check them in the Kubernetes changelog; this version of provision has the gate lists of 1.%d to 1.%d", first, last)))
+		f := finding.Find(finding.CodeObsoleteUnknown, node, "these feature gates of %s are unchecked for %s: %s", c, to, strings.Join(unchecked, ", "))
+		found = append(found, variant(f, finding.ScopeNote, fmt.Sprintf("check them in the Kubernetes changelog; this version of provision has the gate lists of 1.%d to 1.%d", first, last)))
 	}
 	return found
 }

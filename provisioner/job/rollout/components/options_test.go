@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/inventory/release"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -14,12 +14,12 @@ func TestAnOptionThatTheTargetRejectsBlocksAndAnUncheckedGateIsNamed(t *testing.
 	args := func(args ...string) talos.ComponentSpec { return talos.ComponentSpec{Args: args} }
 	gates := func(list string) talos.ComponentSpec { return args("--feature-gates=" + list) }
 	_, last := covered()
-	const blocks, note = rollout.ScopeRun, rollout.ScopeNote
+	const blocks, note = finding.ScopeRun, finding.ScopeNote
 	for name, tt := range map[string]struct {
 		component talos.Component
 		spec      talos.ComponentSpec
 		from, to  int
-		scope     rollout.Scope
+		scope     finding.Scope
 		names     string
 	}{
 		"removed gate":           {talos.APIServer, gates("UserNamespacesPodSecurityStandards=true"), 34, 35, blocks, "UserNamespacesPodSecurityStandards"},
@@ -43,7 +43,7 @@ func TestAnOptionThatTheTargetRejectsBlocksAndAnUncheckedGateIsNamed(t *testing.
 		"flag of the user":       {talos.APIServer, args("--cloud-provider=external"), 32, 33, blocks, "--cloud-provider"},
 		"flag of Talos":          {talos.APIServer, talos.ComponentSpec{Args: []string{"--cloud-provider=external"}, TalosFlags: []string{"cloud-provider"}}, 32, 33, "", ""},
 	} {
-		var scopes rollout.Scope
+		var scopes finding.Scope
 		for _, f := range optionFindings("prod", "n", tt.component, tt.spec, release.Version{Major: 1, Minor: tt.from}, release.Version{Major: 1, Minor: tt.to, Patch: 1}) {
 			if scopes += f.Blocks; !strings.Contains(f.Text, tt.names) || strings.Contains(f.Text, "hunter2") {
 				t.Errorf("%s: %v, want %s", name, f, tt.names)

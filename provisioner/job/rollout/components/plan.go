@@ -6,6 +6,8 @@ import (
 
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -37,7 +39,7 @@ func (r *Runner) plan(s survey) plan {
 			found = append(r.nodeFindings(m, stops), vipFindings(s, m, stop)...)
 		}
 		n.Findings = append(n.Findings, found...)
-		if slices.ContainsFunc(n.Findings, func(f rollout.Finding) bool { return f.Blocks == rollout.ScopeNode }) {
+		if slices.ContainsFunc(n.Findings, func(f finding.Finding) bool { return f.Blocks == finding.ScopeNode }) {
 			n.Action = rollout.ActionHold
 		}
 		p.Nodes = append(p.Nodes, n)
@@ -48,7 +50,7 @@ func (r *Runner) plan(s survey) plan {
 		if m.Held != "" && !r.o.Excludes(m.Machine) {
 			held := m.HeldFinding()
 			if m.InFlight {
-				held.Blocks = rollout.ScopeRun // it would come first, but must not be touched
+				held.Blocks = finding.ScopeRun // it would come first, but must not be touched
 			}
 			n.Action, n.Findings = rollout.ActionHold, append(n.Findings, held)
 		}
@@ -62,7 +64,7 @@ func (r *Runner) plan(s survey) plan {
 func (r *Runner) planNode(s survey, m machine, stop release.Version, stops []release.Version) rollout.PlanNode {
 	n := rollout.PlanNode{
 		Node: m.Name, Host: m.Host, Role: m.Running.Role, Action: rollout.ActionDone, Schematic: m.Running.Schematic,
-		Leader: s.Etcd.Leader() == m.Name, Stops: []release.Version{}, Findings: []rollout.Finding{},
+		Leader: s.Etcd.Leader() == m.Name, Stops: []release.Version{}, Findings: []finding.Finding{},
 	}
 	n.Version, _ = m.oldest()
 	for _, c := range allComponents {
@@ -117,7 +119,7 @@ func (r *Runner) schedule(p *plan, s survey, stop release.Version) {
 		}
 	}
 	if applies != "" {
-		if m := s.machine(applies); m.Last.Component != string(bootstrapManifests) || m.Last.State != rollout.Upgraded {
+		if m := s.machine(applies); m.Last.Component != string(bootstrapManifests) || m.Last.State != lifecycle.Upgraded {
 			p.tasks = []rollout.Task{r.task(m, bootstrapManifests, r.o.Target, false)}
 		}
 	}
@@ -127,7 +129,7 @@ func (r *Runner) schedule(p *plan, s survey, stop release.Version) {
 func (r *Runner) task(m machine, c talos.Component, stop release.Version, more bool) rollout.Task {
 	record := r.NewRecord(m.Machine)
 	record.From, _ = m.oldest()
-	if m.Last.State == rollout.Gated && m.Last.Target == stop { // it is between two of its turns
+	if m.Last.State == lifecycle.Gated && m.Last.Target == stop { // it is between two of its turns
 		record.From, record.State, record.Since = m.Last.From, m.Last.State, m.Last.Since
 	}
 	record.Target, record.Disruption, record.Component, record.More, record.Message = stop, rollout.DisruptionNone, string(c), more, string(c)

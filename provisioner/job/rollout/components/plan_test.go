@@ -13,7 +13,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
-	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -38,7 +39,7 @@ func cluster(version string) survey {
 		m := machine{specs: images(version)}
 		m.Name, m.Host = name, name
 		m.Running = talos.Running{Reached: true, Version: "v1.13.9", Role: rollout.ControlPlane, Stage: "running", Ready: true, BootID: "b"}
-		m.Kubernetes = &guard.KubernetesNode{Name: name, Kubelet: version, Ready: true}
+		m.Kubernetes = &workloads.KubernetesNode{Name: name, Kubelet: version, Ready: true}
 		if name == "w-1" {
 			m.Running.Role, m.specs = rollout.Worker, map[talos.Component]talos.ComponentSpec{talos.Kubelet: m.specs[talos.Kubelet]}
 		}
@@ -90,7 +91,7 @@ func TestTheVariantOfAKubeletIsKeptByAnUpgradeAndByItsHint(t *testing.T) {
 	const name = "ghcr.io/siderolabs/kubelet:"
 	for _, variant := range []string{"-fat", "-slim"} {
 		s, r := cluster("v1.35.2"), runner(t, "v1.36.3", fakeAPI{}, nil)
-		runs := func(tag string) []rollout.Finding {
+		runs := func(tag string) []finding.Finding {
 			s.machines[2].specs[talos.Kubelet], s.machines[2].Kubernetes.Kubelet = talos.ComponentSpec{Image: name + tag}, tag
 			return r.plan(s).Blocked()
 		}
@@ -122,33 +123,33 @@ func TestWhatSpeaksAgainstAnUpgradeOfKubernetes(t *testing.T) {
 		name, target string
 		change       func(*survey)
 		api          fakeAPI
-		code         rollout.Code
+		code         finding.Code
 		says         string
 	}{
 		{"several minor versions", "v1.37.0", func(s *survey) {
 			for i := range s.machines {
 				s.machines[i].Running.Version = "v1.14.1"
 			}
-		}, fakeAPI{}, rollout.CodeKubernetesPath, "v1.35.2 -> v1.36.8 -> v1.37.0"},
-		{"an older target", "v1.34.0", nil, fakeAPI{}, rollout.CodeKubernetesDowngrade, "newer than v1.34.0"},
-		{"an old Talos", "v1.36.3", func(s *survey) { s.machines[2].Running.Version = "v1.11.6" }, fakeAPI{}, rollout.CodeTalosUnsupported, "1.36.3"},
-		{"a node that does not tell", "v1.36.3", func(s *survey) { s.machines[2].err = errors.New("no role") }, fakeAPI{}, rollout.CodeComponentsUnknown, "no role"},
+		}, fakeAPI{}, finding.CodeKubernetesPath, "v1.35.2 -> v1.36.8 -> v1.37.0"},
+		{"an older target", "v1.34.0", nil, fakeAPI{}, finding.CodeKubernetesDowngrade, "newer than v1.34.0"},
+		{"an old Talos", "v1.36.3", func(s *survey) { s.machines[2].Running.Version = "v1.11.6" }, fakeAPI{}, finding.CodeTalosUnsupported, "1.36.3"},
+		{"a node that does not tell", "v1.36.3", func(s *survey) { s.machines[2].err = errors.New("no role") }, fakeAPI{}, finding.CodeComponentsUnknown, "no role"},
 		{"a dead node", "v1.36.3", func(s *survey) {
 			s.machines[2].Running, s.machines[2].specs = talos.Running{Err: errors.New("no route")}, nil
 			s.Machines[2] = s.machines[2].Machine
-		}, fakeAPI{}, rollout.CodeUnreachable, "no route"},
+		}, fakeAPI{}, finding.CodeUnreachable, "no route"},
 		{"an image without a version", "v1.36.3", func(s *survey) {
 			s.machines[0].specs[talos.Scheduler] = talos.ComponentSpec{Image: "registry.k8s.io/kube-scheduler@sha256:ab"}
-		}, fakeAPI{}, rollout.CodeComponentImage, "@sha256:ab"},
-		{"a kubelet that lags", "v1.36.3", func(s *survey) { s.machines[2].Kubernetes.Kubelet = "v1.32.1" }, fakeAPI{}, rollout.CodeKubeletSkew, "v1.32.1"},
+		}, fakeAPI{}, finding.CodeComponentImage, "@sha256:ab"},
+		{"a kubelet that lags", "v1.36.3", func(s *survey) { s.machines[2].Kubernetes.Kubelet = "v1.32.1" }, fakeAPI{}, finding.CodeKubeletSkew, "v1.32.1"},
 		{"a control plane that is left out", "v1.36.3", func(s *survey) {
 			s.excluded, s.machines = s.machines[1:2], slices.Delete(slices.Clone(s.machines), 1, 2)
-		}, fakeAPI{}, rollout.CodeControlPlaneLeftOut, ""},
+		}, fakeAPI{}, finding.CodeControlPlaneLeftOut, ""},
 		{"a feature gate that is gone", "v1.36.3", func(s *survey) {
 			s.machines[0].specs[talos.APIServer] = talos.ComponentSpec{Image: "a/b:v1.35.2", Args: []string{"kube-apiserver", "--feature-gates=HonorPVReclaimPolicy=true,Other=true"}}
-		}, fakeAPI{}, rollout.CodeObsolete, "--feature-gates=HonorPVReclaimPolicy=true"},
-		{"a kind that is gone", "v1.36.3", nil, fakeAPI{kinds: []kubernetes.DeprecatedKind{{Name: "old.v1beta1.example", RemovedIn: "1.36"}, {Name: "later.v1.example", RemovedIn: "1.37"}}}, rollout.CodeObsolete, "old.v1beta1.example"},
-		{"metrics that are not told", "v1.36.3", nil, fakeAPI{err: errors.New("forbidden")}, rollout.CodeObsoleteUnknown, "forbidden"},
+		}, fakeAPI{}, finding.CodeObsolete, "--feature-gates=HonorPVReclaimPolicy=true"},
+		{"a kind that is gone", "v1.36.3", nil, fakeAPI{kinds: []kubernetes.DeprecatedKind{{Name: "old.v1beta1.example", RemovedIn: "1.36"}, {Name: "later.v1.example", RemovedIn: "1.37"}}}, finding.CodeObsolete, "old.v1beta1.example"},
+		{"metrics that are not told", "v1.36.3", nil, fakeAPI{err: errors.New("forbidden")}, finding.CodeObsoleteUnknown, "forbidden"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -216,7 +217,7 @@ func TestATalosWhoseConfigCannotBeParsedIsStillReportedAsUnsupported(t *testing.
 		s.machines[i].Running.Version, s.machines[i].specs, s.machines[i].err = "v1.99.0", nil, errors.New("unknown document")
 	}
 	found := runner(t, "v1.36.3", fakeAPI{}, nil).plan(s).Blocked()
-	if !slices.ContainsFunc(found, func(f rollout.Finding) bool { return f.Code == rollout.CodeTalosUnsupported }) {
+	if !slices.ContainsFunc(found, func(f finding.Finding) bool { return f.Code == finding.CodeTalosUnsupported }) {
 		t.Error(found)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 // hasFlannelWithoutProxy reports whether nothing in some manifests routes to Services. Unlike Cilium, Flannel cannot do that.
@@ -22,8 +22,8 @@ func hasFlannelWithoutProxy(objects []map[string]any) bool {
 }
 
 // warnOfMissingProxy blocks nothing, because the cluster may get its service proxy from elsewhere.
-func (r *Runner) warnOfMissingProxy() rollout.Finding {
-	f := rollout.Find(rollout.CodeManifest, "", "the current manifests have Flannel without kube-proxy: once kube-proxy is deleted, Services and cluster DNS stop working")
+func (r *Runner) warnOfMissingProxy() finding.Finding {
+	f := finding.Find(finding.CodeManifest, "", "the current manifests have Flannel without kube-proxy: once kube-proxy is deleted, Services and cluster DNS stop working")
 	f.Hint = "do not prune unless another service proxy runs: enable kube-proxy in the machine config, and run " + advice.ConfigApply.Of(r.o.Cluster).Inline()
 	return f
 }

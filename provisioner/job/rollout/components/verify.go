@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -160,7 +161,7 @@ func (n node) checkKubelet(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(nodes, func(k guard.KubernetesNode) bool { return k.Name == n.record.KubernetesName })
+	i := slices.IndexFunc(nodes, func(k workloads.KubernetesNode) bool { return k.Name == n.record.KubernetesName })
 	switch {
 	case i < 0:
 		return fmt.Errorf("there is no Node object %s", n.record.KubernetesName)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -20,12 +21,12 @@ func (r *Runner) holdsVIP(ctx context.Context, host string) bool {
 }
 
 // vipFindings announces handOverVIP in a plan.
-func vipFindings(s survey, m machine, stop release.Version) []rollout.Finding {
+func vipFindings(s survey, m machine, stop release.Version) []finding.Finding {
 	restarts := m.lags(talos.APIServer, stop) || m.lags(talos.Scheduler, stop)
 	if !m.holdsVIP || !restarts || !hasHeir(s.Survey, m.Name) {
 		return nil
 	}
-	return []rollout.Finding{rollout.Find(rollout.CodeVIPMoves, m.Name, "it holds the VIP: before its API server restarts, its kubelet is restarted to move the VIP to another control plane")}
+	return []finding.Finding{finding.Find(finding.CodeVIPMoves, m.Name, "it holds the VIP: before its API server restarts, its kubelet is restarted to move the VIP to another control plane")}
 }
 
 // handOverVIP moves the VIP to another control plane. Talos would leave it on a node whose API server restarts, and the

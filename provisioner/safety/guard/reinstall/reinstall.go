@@ -7,7 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
-	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
@@ -29,8 +29,8 @@ type Guards struct {
 	MaxUnavailable lifecycle.Share
 	// Granted are the risks that the inventory accepts.
 	Granted  []approval.Risk
-	Timeouts rollout.Timeouts
-	Custom   rollout.Custom
+	Timeouts guard.Timeouts
+	Custom   guard.Custom
 	// NoWorkloadWait is as in rollout.Options.
 	NoWorkloadWait bool
 	// Hooks has the hooks that are owed. Calls for one cluster must not overlap.
@@ -53,7 +53,7 @@ type Standing struct {
 	// Node is its Node object. It is empty if there is none that is Ready, and then nothing is drained.
 	Node string
 	// Findings are those of its removal.
-	Findings []rollout.Finding
+	Findings []finding.Finding
 	// Missing is the extent of the storage faults among them.
 	Missing int
 }

@@ -5,14 +5,14 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/condition"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Conditions computes those of all clusters from the data, by the rules of a daemon.
-func (c *Control) Conditions(ctx context.Context, _ string) ([]web.Condition, error) {
+func (c *Control) Conditions(ctx context.Context, _ string) ([]api.Condition, error) {
 	clusters, err := read(c, (*Data).listClusters)
 	if err != nil {
 		return nil, err
@@ -46,10 +46,10 @@ func (s conditionSource) Nodes(_ context.Context, cluster string) ([]store.Node,
 	return s.readNodes(cluster)
 }
 
-func (conditionSource) Jobs(context.Context, string) ([]web.Job, error) { return nil, nil }
+func (conditionSource) Jobs(context.Context, string) ([]api.Job, error) { return nil, nil }
 
-func (conditionSource) PendingRestores(context.Context) (web.PendingRestores, error) {
-	return web.PendingRestores{}, nil
+func (conditionSource) PendingRestores(context.Context) (api.PendingRestores, error) {
+	return api.PendingRestores{}, nil
 }
 
 func (conditionSource) UnfinishedRotations(context.Context) (map[string]*record.Rotation, error) {

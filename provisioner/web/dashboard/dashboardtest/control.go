@@ -8,33 +8,33 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Data is the state of a Control. If Err is set, every method returns it.
 type Data struct {
 	Nodes      []store.Node
-	Fleet      []web.InventoryNode
+	Fleet      []api.InventoryNode
 	Boots      map[string]store.Boot // by cluster/node
 	Conflicts  map[string]string     // by cluster/node
-	Collisions []web.Collision
+	Collisions []api.Collision
 	Unknown    []store.Unknown
-	Runs       []web.RunInfo
-	Upgrades   []web.UpgradeInfo
-	Inventory  web.InventoryInfo
-	Health     []web.Check
+	Runs       []api.RunInfo
+	Upgrades   []api.UpgradeInfo
+	Inventory  api.InventoryInfo
+	Health     []api.Check
 	Holds      []store.Hold
 	History    []store.Past
 	KernelLog  []string
 	Events     []store.Event
 	Err        error
 
-	Comparisons []web.Comparison
-	Suspensions []web.Suspension
-	Statuses    []web.NodeStatus
-	Backups     []web.BackupStatus
-	Verdicts    []web.ClusterHealth
+	Comparisons []api.Comparison
+	Suspensions []api.Suspension
+	Statuses    []api.NodeStatus
+	Backups     []api.BackupStatus
+	Verdicts    []api.ClusterHealth
 }
 
 // Control implements dashboard.Controller with Data. It is safe for concurrent use.
@@ -107,28 +107,28 @@ func (c *Control) readNodes(cluster string) ([]store.Node, error) {
 }
 
 // Suspensions returns why clusters are suspended.
-func (c *Control) Suspensions(context.Context) ([]web.Suspension, error) {
-	return read(c, func(d *Data) []web.Suspension { return slices.Clone(d.Suspensions) })
+func (c *Control) Suspensions(context.Context) ([]api.Suspension, error) {
+	return read(c, func(d *Data) []api.Suspension { return slices.Clone(d.Suspensions) })
 }
 
 // Comparisons returns the last comparison of each cluster with the inventory.
-func (c *Control) Comparisons(context.Context) ([]web.Comparison, error) {
-	return read(c, func(d *Data) []web.Comparison { return slices.Clone(d.Comparisons) })
+func (c *Control) Comparisons(context.Context) ([]api.Comparison, error) {
+	return read(c, func(d *Data) []api.Comparison { return slices.Clone(d.Comparisons) })
 }
 
 // Fleet returns the nodes of the inventory.
-func (c *Control) Fleet(_ context.Context, cluster string) ([]web.InventoryNode, error) {
-	return read(c, func(d *Data) []web.InventoryNode {
-		return slices.DeleteFunc(slices.Clone(d.Fleet), func(n web.InventoryNode) bool { return cluster != "" && n.Cluster != cluster })
+func (c *Control) Fleet(_ context.Context, cluster string) ([]api.InventoryNode, error) {
+	return read(c, func(d *Data) []api.InventoryNode {
+		return slices.DeleteFunc(slices.Clone(d.Fleet), func(n api.InventoryNode) bool { return cluster != "" && n.Cluster != cluster })
 	})
 }
 
 // Detail returns everything about a node.
-func (c *Control) Detail(_ context.Context, cluster, node string) (web.NodeDetail, error) {
+func (c *Control) Detail(_ context.Context, cluster, node string) (api.NodeDetail, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	id := cluster + "/" + node
-	d := web.NodeDetail{Cluster: cluster, Node: node, Conflict: c.data.Conflicts[id], Events: []web.Event{}}
+	d := api.NodeDetail{Cluster: cluster, Node: node, Conflict: c.data.Conflicts[id], Events: []api.Event{}}
 	for _, n := range c.data.Fleet {
 		if n.Cluster == cluster && n.Node == node {
 			d.Inventory = &n
@@ -149,11 +149,11 @@ func (c *Control) Detail(_ context.Context, cluster, node string) (web.NodeDetai
 	}
 	for i, e := range c.data.Events {
 		if e.Cluster == cluster && e.Node == node {
-			d.Events = append(d.Events, web.Event{Seq: uint64(i) + 1, Event: e})
+			d.Events = append(d.Events, api.Event{Seq: uint64(i) + 1, Event: e})
 		}
 	}
 	if c.data.Err == nil && d.Inventory == nil && d.Record == nil {
-		return d, web.NotFound("neither the inventory nor the state has a node %s", id)
+		return d, api.NotFound("neither the inventory nor the state has a node %s", id)
 	}
 	return d, c.data.Err
 }
@@ -164,8 +164,8 @@ func (c *Control) KernelLog(context.Context, string, string) ([]string, error) {
 }
 
 // Collisions returns the values that several nodes share.
-func (c *Control) Collisions(context.Context) ([]web.Collision, error) {
-	return read(c, func(d *Data) []web.Collision { return slices.Clone(d.Collisions) })
+func (c *Control) Collisions(context.Context) ([]api.Collision, error) {
+	return read(c, func(d *Data) []api.Collision { return slices.Clone(d.Collisions) })
 }
 
 // Unknown returns the machines that belong to no node.
@@ -174,13 +174,13 @@ func (c *Control) Unknown(context.Context) ([]store.Unknown, error) {
 }
 
 // Runs returns all runs.
-func (c *Control) Runs(context.Context) ([]web.RunInfo, error) {
-	return read(c, func(d *Data) []web.RunInfo { return slices.Clone(d.Runs) })
+func (c *Control) Runs(context.Context) ([]api.RunInfo, error) {
+	return read(c, func(d *Data) []api.RunInfo { return slices.Clone(d.Runs) })
 }
 
 // Upgrades returns all upgrades.
-func (c *Control) Upgrades(context.Context) ([]web.UpgradeInfo, error) {
-	return read(c, func(d *Data) []web.UpgradeInfo { return slices.Clone(d.Upgrades) })
+func (c *Control) Upgrades(context.Context) ([]api.UpgradeInfo, error) {
+	return read(c, func(d *Data) []api.UpgradeInfo { return slices.Clone(d.Upgrades) })
 }
 
 // History returns the runs and upgrades of a cluster.
@@ -191,13 +191,13 @@ func (c *Control) History(_ context.Context, cluster string) ([]store.Past, erro
 }
 
 // Inventory returns the inventory in use.
-func (c *Control) Inventory(context.Context) (web.InventoryInfo, error) {
-	return read(c, func(d *Data) web.InventoryInfo { return d.Inventory })
+func (c *Control) Inventory(context.Context) (api.InventoryInfo, error) {
+	return read(c, func(d *Data) api.InventoryInfo { return d.Inventory })
 }
 
 // Health returns the health of the daemon.
-func (c *Control) Health(context.Context) []web.Check {
-	checks, _ := read(c, func(d *Data) []web.Check { return slices.Clone(d.Health) })
+func (c *Control) Health(context.Context) []api.Check {
+	checks, _ := read(c, func(d *Data) []api.Check { return slices.Clone(d.Health) })
 	return checks
 }
 
@@ -220,7 +220,7 @@ func (c *Control) Release(_ context.Context, cluster, node string) error {
 		return len(d.Holds) < before
 	})
 	if err == nil && !found {
-		return web.NotFound("%s/%s is not on hold", cluster, node)
+		return api.NotFound("%s/%s is not on hold", cluster, node)
 	}
 	return err
 }

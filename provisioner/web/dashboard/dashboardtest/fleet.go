@@ -7,8 +7,8 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Size is the number of clusters and of all nodes.
@@ -19,8 +19,8 @@ type Size struct{ Clusters, Nodes int }
 func Fleet(size Size, now time.Time) Data {
 	d := Data{
 		Boots: map[string]store.Boot{}, Conflicts: map[string]string{},
-		Inventory: web.InventoryInfo{Source: "/etc/provision/nodes", Generation: "9b1f6c2d0a47", Loaded: now.Add(-26 * time.Minute), Clusters: size.Clusters, Nodes: size.Nodes},
-		Health: []web.Check{
+		Inventory: api.InventoryInfo{Source: "/etc/provision/nodes", Generation: "9b1f6c2d0a47", Loaded: now.Add(-26 * time.Minute), Clusters: size.Clusters, Nodes: size.Nodes},
+		Health: []api.Check{
 			{Name: "site", OK: true, What: "leads the site and serves machines"},
 			{Name: "state", OK: true, What: "the state store is reachable"},
 			{Name: "inventory", OK: true, What: "the latest inventory is in use"},
@@ -105,7 +105,7 @@ func (d *Data) add(i int, size Size, now time.Time, l situation) {
 	uuid := fmt.Sprintf("7a1e%04x-0000-4000-8000-0cc47a%06x", i%65536, i)
 	mac := fmt.Sprintf("0c:c4:7a:%02x:%02x:%02x", i>>16&255, i>>8&255, i&255)
 	ip, bmc := fmt.Sprintf("10.20.%d.%d", i/250, i%250+2), fmt.Sprintf("10.30.%d.%d", i/250, i%250+2)
-	d.Fleet = append(d.Fleet, web.InventoryNode{
+	d.Fleet = append(d.Fleet, api.InventoryNode{
 		Cluster: cluster, Node: name, File: cluster + "/" + name + ".yaml", Install: true, IP: ip, BMC: "https://" + bmc, TalosVersion: "v1.13.9",
 		SchematicID: "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba", Arch: "amd64", Labels: map[string]string{"rack": fmt.Sprintf("r%02d", i/40+1), "role": role},
 		KubernetesVersion: "v1.35.2", Facts: identity.Facts{Serial: board},
@@ -181,7 +181,7 @@ func (d *Data) addEvents(n store.Node) {
 }
 
 // addHistory adds the newest run of a cluster and the ones before it to the history.
-func (d *Data) addHistory(newest web.RunInfo, now time.Time) {
+func (d *Data) addHistory(newest api.RunInfo, now time.Time) {
 	day := func(n int) time.Time { return now.AddDate(0, 0, -n) }
 	p := store.Past{ID: newest.ID, Cluster: newest.Cluster, Target: "ready", By: newest.By, Started: newest.Started, Finished: newest.Finished, Nodes: newest.Nodes, Outcome: store.PastRunning}
 	if newest.Summary != nil {
@@ -202,7 +202,7 @@ func (d *Data) addHistory(newest web.RunInfo, now time.Time) {
 func (d *Data) addRuns(size Size, now time.Time) {
 	for i := range size.Clusters {
 		cluster := clusterName(i)
-		r := web.RunInfo{ID: "20261130T203112Z-" + cluster, Cluster: cluster, Started: now.Add(-time.Duration(55+i*7) * time.Minute), By: "user root", States: map[string]int{}}
+		r := api.RunInfo{ID: "20261130T203112Z-" + cluster, Cluster: cluster, Started: now.Add(-time.Duration(55+i*7) * time.Minute), By: "user root", States: map[string]int{}}
 		for _, n := range d.Nodes {
 			if n.Cluster == cluster {
 				r.States[n.State]++
@@ -212,7 +212,7 @@ func (d *Data) addRuns(size Size, now time.Time) {
 		if i%3 == 2 {
 			r.Finished = now.Add(-9 * time.Minute)
 			d.finishNodes(cluster)
-			r.Summary = &web.RunSummary{Run: r.ID}
+			r.Summary = &api.RunSummary{Run: r.ID}
 			for _, n := range d.Nodes {
 				if n.Cluster == cluster && n.State == "Failed" {
 					r.Summary.Failed = append(r.Summary.Failed, n)
@@ -222,8 +222,8 @@ func (d *Data) addRuns(size Size, now time.Time) {
 		d.Runs = append(d.Runs, r)
 		d.addHistory(r, now)
 	}
-	d.Upgrades = []web.UpgradeInfo{{
-		ID: "upgrade-1", Cluster: clusterName(size.Clusters - 1), Target: "v1.14.1", Started: now.Add(-16 * time.Minute), Active: true, By: "user alice", Nodes: []web.UpgradeNode{
+	d.Upgrades = []api.UpgradeInfo{{
+		ID: "upgrade-1", Cluster: clusterName(size.Clusters - 1), Target: "v1.14.1", Started: now.Add(-16 * time.Minute), Active: true, By: "user alice", Nodes: []api.UpgradeNode{
 			{Node: "node-01", Role: "controlplane", State: "Upgraded", From: "v1.13.9", Since: now.Add(-9 * time.Minute), Message: "runs v1.14.1, and the cluster is healthy"},
 			{Node: "node-02", Role: "worker", State: "Cordoned", From: "v1.13.9", Since: now.Add(-2 * time.Minute), Message: "3 pods are left: default/web-7c9d8b5f4-x2x4q, default/web-7c9d8b5f4-9nq5z, monitoring/prometheus-0"},
 			{Node: "node-03", Role: "worker", State: "Failed", From: "v1.13.9", Since: now.Add(-4 * time.Minute), Error: "it runs v1.13.9 after its reboot", Hint: "check the installer output, then run `provision resume --cluster k8s-prod`"},
@@ -241,7 +241,7 @@ func (d *Data) addProblems(size Size, now time.Time) {
 	}
 	first := clusterName(0)
 	frozen := []string{first + "/" + d.Fleet[1].Node, first + "/" + d.Fleet[2].Node}
-	d.Collisions = []web.Collision{
+	d.Collisions = []api.Collision{
 		{Key: identity.KeyBoardSerial, Value: "VM101S000001", Nodes: frozen, Frozen: frozen},
 		{Key: identity.KeySerial, Value: "S166000000", Nodes: []string{first + "/" + d.Fleet[0].Node, frozen[0], frozen[1], first + "/" + d.Fleet[3].Node}},
 		{Key: identity.KeyChassisSerial, Value: "CS166000000", Nodes: []string{first + "/" + d.Fleet[0].Node, frozen[0], frozen[1], first + "/" + d.Fleet[3].Node}},
@@ -255,7 +255,7 @@ func (d *Data) addProblems(size Size, now time.Time) {
 		{Seen: now.Add(-95 * time.Minute), Times: 1, Source: "10.20.9.90", Facts: identity.Facts{Serial: "To be filled by O.E.M.", UUID: "03000200-0400-0500-0006-000700080009", MACs: []string{"52:54:00:12:34:56"}}, Arch: "amd64", Platform: "pcbios", Manufacturer: "QEMU", Product: "Standard PC (Q35 + ICH9, 2009)", Reason: "nobody's: no node has its MAC"},
 	}
 	if size.Nodes > 100 {
-		d.Inventory.Refused = &web.Refusal{Generation: "c07e11d4f3aa", Time: now.Add(-3 * time.Minute), Findings: []inventory.Finding{
+		d.Inventory.Refused = &api.Refusal{Generation: "c07e11d4f3aa", Time: now.Add(-3 * time.Minute), Findings: []inventory.Finding{
 			{Severity: inventory.Error, Rule: "ip-unique", File: first + "/node-017.yaml", Line: 3, Column: 5, Field: "ip", Message: "10.20.0.17 is the address of k8s-prod/node-016 too", Hint: "give each node its own address"},
 		}}
 	}

@@ -5,44 +5,44 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // Jobs returns the history together with the active installations and rollouts, the newest first.
-func (c *Control) Jobs(_ context.Context, cluster string) ([]web.Job, error) {
-	return read(c, func(d *Data) []web.Job {
-		return slices.DeleteFunc(d.listJobs(), func(j web.Job) bool { return cluster != "" && j.Cluster != cluster })
+func (c *Control) Jobs(_ context.Context, cluster string) ([]api.Job, error) {
+	return read(c, func(d *Data) []api.Job {
+		return slices.DeleteFunc(d.listJobs(), func(j api.Job) bool { return cluster != "" && j.Cluster != cluster })
 	})
 }
 
-func (d *Data) listJobs() []web.Job {
+func (d *Data) listJobs() []api.Job {
 	jobs := d.listActiveJobs()
 	for _, past := range d.History {
-		if i := slices.IndexFunc(jobs, func(j web.Job) bool { return j.ID == past.ID }); i >= 0 {
+		if i := slices.IndexFunc(jobs, func(j api.Job) bool { return j.ID == past.ID }); i >= 0 {
 			jobs[i].Past = past
 		} else {
-			jobs = append(jobs, web.Job{Past: past})
+			jobs = append(jobs, api.Job{Past: past})
 		}
 	}
 
-	slices.SortStableFunc(jobs, func(a, b web.Job) int { return b.Started.Compare(a.Started) })
+	slices.SortStableFunc(jobs, func(a, b api.Job) int { return b.Started.Compare(a.Started) })
 
 	return jobs
 }
 
-func (d *Data) listActiveJobs() (jobs []web.Job) {
+func (d *Data) listActiveJobs() (jobs []api.Job) {
 	for _, run := range d.Runs {
 		if run.Finished.IsZero() {
 			past := store.Past{ID: run.ID, Cluster: run.Cluster, Started: run.Started, Outcome: store.PastRunning}
-			jobs = append(jobs, web.Job{Past: past, Active: true})
+			jobs = append(jobs, api.Job{Past: past, Active: true})
 		}
 	}
 
 	for _, u := range d.Upgrades {
 		if u.Active {
 			past := store.Past{ID: u.ID, Cluster: u.Cluster, Upgrade: true, Kind: u.Software, Started: u.Started, Outcome: store.PastRunning}
-			jobs = append(jobs, web.Job{Past: past, Active: true})
+			jobs = append(jobs, api.Job{Past: past, Active: true})
 		}
 	}
 
@@ -55,13 +55,13 @@ func (c *Control) StopJob(_ context.Context, id string) error {
 	defer c.mu.Unlock()
 
 	jobs := c.data.listActiveJobs()
-	i := slices.IndexFunc(jobs, func(j web.Job) bool { return j.ID == id })
+	i := slices.IndexFunc(jobs, func(j api.Job) bool { return j.ID == id })
 
 	switch {
 	case c.data.Err != nil:
 		return c.data.Err
 	case i < 0:
-		return web.NotFound("the job %s is not in progress on this controller", id)
+		return api.NotFound("the job %s is not in progress on this controller", id)
 	case jobs[i].Upgrade:
 		c.stopped = append(c.stopped, "upgrade of "+jobs[i].Cluster)
 	default:
@@ -72,36 +72,36 @@ func (c *Control) StopJob(_ context.Context, id string) error {
 }
 
 // FetchInventory returns the inventory in use.
-func (c *Control) FetchInventory(ctx context.Context) (web.InventoryInfo, error) {
+func (c *Control) FetchInventory(ctx context.Context) (api.InventoryInfo, error) {
 	return c.Inventory(ctx)
 }
 
 // Compare is unsupported, like the other calls behind the button that resumes a cluster.
-func (*Control) Compare(context.Context, string) (web.Comparison, error) {
-	return web.Comparison{}, errors.ErrUnsupported
+func (*Control) Compare(context.Context, string) (api.Comparison, error) {
+	return api.Comparison{}, errors.ErrUnsupported
 }
 
 // PlanResume is unsupported.
-func (*Control) PlanResume(context.Context, string) (web.Resumption, error) {
-	return web.Resumption{}, errors.ErrUnsupported
+func (*Control) PlanResume(context.Context, string) (api.Resumption, error) {
+	return api.Resumption{}, errors.ErrUnsupported
 }
 
 // CleanUp is unsupported.
-func (*Control) CleanUp(context.Context, string) (web.Cleanup, error) {
-	return web.Cleanup{}, errors.ErrUnsupported
+func (*Control) CleanUp(context.Context, string) (api.Cleanup, error) {
+	return api.Cleanup{}, errors.ErrUnsupported
 }
 
 // Resume is unsupported.
-func (*Control) Resume(context.Context, string) ([]web.Suspension, error) {
+func (*Control) Resume(context.Context, string) ([]api.Suspension, error) {
 	return nil, errors.ErrUnsupported
 }
 
 // SummarizeUpgrade is unsupported.
-func (*Control) SummarizeUpgrade(context.Context, web.UpgradeRequest) (web.Rollout, string, error) {
-	return web.Rollout{}, "", errors.ErrUnsupported
+func (*Control) SummarizeUpgrade(context.Context, api.UpgradeRequest) (api.Rollout, string, error) {
+	return api.Rollout{}, "", errors.ErrUnsupported
 }
 
 // StartUpgrade is unsupported.
-func (*Control) StartUpgrade(context.Context, web.UpgradeRequest) (web.UpgradeInfo, error) {
-	return web.UpgradeInfo{}, errors.ErrUnsupported
+func (*Control) StartUpgrade(context.Context, api.UpgradeRequest) (api.UpgradeInfo, error) {
+	return api.UpgradeInfo{}, errors.ErrUnsupported
 }
