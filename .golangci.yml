@@ -102,7 +102,7 @@ linters:
       - text: G124
         path: ^provisioner/web/login\.go$
       - text: G204
-        path: ^(cmd/provision/cli/(console|guard)|internal/system/program/program)(_linux)?\.go$
+        path: ^(cmd/provision/cli/(console|guard)|internal/system/program)(_linux)?\.go$
       - text: G402
         path: ^(bmc/tls|provisioner/talos/handshake)\.go$
       - text: G404

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/wording"
-	"github.com/talos-provision/provision/inventory/legacy"
 )
 
 // The fields with a node's patches.
@@ -21,12 +20,6 @@ const NetworkFromPatches = "patches"
 func (n Node) GeneratesNetwork() bool {
 	return n.GeneratesConfig() && n.NetworkFrom != NetworkFromPatches
 }
-
-// The values of Node.LegacySections that are generated from values of the node.
-const (
-	LegacyInterfaces = legacy.Interfaces
-	LegacyInstall    = legacy.Install
-)
 
 // GeneratesConfig reports whether the node's machine config is made in memory.
 func (n Node) GeneratesConfig() bool { return n.MachineConfig == "" && n.SecretsBundle != "" }

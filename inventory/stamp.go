@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/talos-provision/provision/internal/system/platform"
+	"github.com/talos-provision/provision/internal/system"
 )
 
 // stamp shows whether a file has changed since it was read. It includes the change time of the
@@ -27,7 +27,7 @@ const settling = 2 * time.Second
 func stampOf(info fs.FileInfo) stamp {
 	s := stamp{modified: info.ModTime(), size: info.Size()}
 	if sys, ok := info.Sys().(*syscall.Stat_t); ok {
-		s.changed = platform.Changed(sys)
+		s.changed = system.Changed(sys)
 		s.device, s.inode = uint64(sys.Dev), sys.Ino //nolint:unconvert // 32 bits on some systems
 	}
 	return s

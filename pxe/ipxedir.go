@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/pxe/ipxe/bootfile"
+	"github.com/talos-provision/provision/pxe/ipxe"
 )
 
 const getIPXE = "run `provision assets ipxe`, or set ipxeDir to a directory with your own binaries"
@@ -33,8 +33,8 @@ func CheckIPXEDir(dir string) error {
 		return fmt.Errorf("check the iPXE binaries in %s: %w; %s", dir, err, getIPXE)
 	}
 	var old []string
-	for _, name := range bootfile.Names() {
-		file := bootfile.Find(dir, name)
+	for _, name := range ipxe.Names() {
+		file := ipxe.Find(dir, name)
 		if !strings.HasSuffix(file, ".efi") || slices.Contains(old, file) {
 			continue
 		}
@@ -56,8 +56,8 @@ func checkNeeded(dir string) error {
 	if _, err := os.Stat(dir); err != nil {
 		return err
 	}
-	for _, name := range []string{bootfile.SNPOnly, bootfile.Undionly} {
-		if bootfile.Find(dir, name) == "" {
+	for _, name := range []string{ipxe.SNPOnly, ipxe.Undionly} {
+		if ipxe.Find(dir, name) == "" {
 			return fmt.Errorf("%s is missing", name)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"github.com/talos-provision/provision/cmd/provision/cli"
-	"github.com/talos-provision/provision/provisioner/state/store/failpoint"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // failpointFile is an environment variable that names the file with an interruption, for a test binary that runs as provision.
@@ -31,7 +31,7 @@ func setFailpoint(path string) {
 		mu    sync.Mutex
 		count int
 	)
-	failpoint.SetAfterStateWrite(func() {
+	store.SetAfterStateWrite(func() {
 		var at interruption
 		text, err := os.ReadFile(path)
 		if err != nil || json.Unmarshal(text, &at) != nil {

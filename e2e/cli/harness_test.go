@@ -23,7 +23,7 @@ import (
 	"github.com/talos-provision/provision/e2e/loopback"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/support/clitest"
-	"github.com/talos-provision/provision/internal/system/sudo"
+	"github.com/talos-provision/provision/internal/system"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -216,7 +216,7 @@ func userName() string {
 	if err != nil {
 		return "somebody"
 	}
-	return sudo.Name(os.Getuid(), u.Username, sudo.Caller())
+	return system.CallerName(os.Getuid(), u.Username, system.SudoCaller())
 }
 
 const repositoryRoot = "../.."

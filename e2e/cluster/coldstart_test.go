@@ -8,7 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 // jumboFrames are too large for the lab's bridge.
@@ -90,7 +90,7 @@ func jumboFramesOnWorkers(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	workers := c.Nodes[c.ControlPlanes:]
 
 	l.WriteFile(patch, jumboFrames)
-	wantOutput(t, l, applyConfigs+" --yes", 1, podprobe.ErrStalled.Error())
+	wantOutput(t, l, applyConfigs+" --yes", 1, workloads.ErrStalled.Error())
 	wantMTUs(t, c, workers, "9000 1500")
 
 	revert(l, patch)
@@ -138,7 +138,7 @@ func apiClosedToPods(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 
 	const rule = "apiVersion: v1alpha1\nkind: NetworkRuleConfig\nname: api\nportSelector: {protocol: tcp, ports: [6443]}\ningress: [{subnet: 10.40.0.0/24}]\n"
 
-	wantRollback(t, l, c.Nodes[1], rule, podprobe.ErrClosed.Error())
+	wantRollback(t, l, c.Nodes[1], rule, workloads.ErrClosed.Error())
 }
 
 // The lab's name server has an address for every name.
@@ -147,7 +147,7 @@ func wildcardSearchDomain(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 
 	const search = "apiVersion: v1alpha1\nkind: ResolverConfig\nsearchDomains: {domains: [corp.example]}\n"
 
-	wantRollback(t, l, c.Nodes[c.ControlPlanes], search, podprobe.ErrMisnamed.Error())
+	wantRollback(t, l, c.Nodes[c.ControlPlanes], search, workloads.ErrMisnamed.Error())
 }
 
 func forwardingOff(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 // The sysctl is of the network, so it is the node's own, and the kernel really takes it.
@@ -37,7 +37,7 @@ func TestAClusterOfContainersIsAdoptedAndGetsAConfigChange(t *testing.T) {
 
 		l.WriteFile("configs/try/worker/50-sysctl.yaml", sysctlPatch)
 		enter(l, "sudo provision config apply --cluster try && provision config diff --cluster try")
-		const noDNS = "not verified: it cannot look up a Service before the change: " + string(podprobe.ErrNoDNS)
+		const noDNS = "not verified: it cannot look up a Service before the change: " + string(workloads.ErrNoDNS)
 		if unverified := shell(l, "provision events | grep -o 'not verified.*'"); unverified != noDNS {
 			t.Errorf("in a lab without DNS, all but the lookup must be verified: %s", unverified)
 		}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 const (
@@ -30,7 +30,7 @@ func TestI27ARolloutKeepsApplicationsUpAndStopsAtTheFirstNodeThatBreaksOne(t *te
 		traffic := c.StartTraffic(slowStart)
 		wantRebootWithoutOutage(t, l, c, traffic)
 		enter(l, "! provision events | grep 'not verified'")
-		wantRollback(t, l, c.Nodes[1], wrongClusterDNS, podprobe.ErrLookupFailed.Error())
+		wantRollback(t, l, c.Nodes[1], wrongClusterDNS, workloads.ErrLookupFailed.Error())
 		wantStopAtBrokenApplication(t, l, c, traffic)
 	})
 }

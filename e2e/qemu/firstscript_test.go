@@ -12,7 +12,7 @@ import (
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/qemu/image"
 	"github.com/talos-provision/provision/pxe/httpboot"
-	"github.com/talos-provision/provision/pxe/ipxe/bootfile"
+	"github.com/talos-provision/provision/pxe/ipxe"
 )
 
 // The iPXE for arm64 drives all ports. Each is in one of QEMU's own networks with DHCP, and only the
@@ -25,9 +25,9 @@ func TestRealIPXETriesEveryPortUntilItIsSentToTheDisk(t *testing.T) {
 		needs.Lacking(t, "%v", err)
 	}
 	ctx, dir := testContext(t), t.TempDir()
-	copyInto(ctx, t, dir, filepath.Join(image.FromEnvironment(os.Getenv).IPXEDir(), bootfile.ARM64))
+	copyInto(ctx, t, dir, filepath.Join(image.FromEnvironment(os.Getenv).IPXEDir(), ipxe.ARM64))
 	script := strings.NewReplacer("sleep 13", "sleep 0", "10000", "2000").Replace(httpboot.Autoexec("http://10.0.2.2:8080"))
-	if err := os.WriteFile(filepath.Join(dir, bootfile.Autoexec), []byte(script), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, ipxe.Autoexec), []byte(script), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	network := newTestNetwork(ctx, t, NetworkConfig{})
@@ -53,7 +53,7 @@ func TestRealIPXETriesEveryPortUntilItIsSentToTheDisk(t *testing.T) {
 		"-accel", "tcg", "-machine", "virt", "-cpu", "cortex-a57", "-m", "256", "-nodefaults", "-display", "none", "-serial", "stdio",
 		"-drive", "if=pflash,format=raw,readonly=on,file="+code, "-device", "virtio-rng-pci", "-boot", "menu=on,splash-time=0",
 		"-netdev", "user,id=other,ipv6=off,net=10.0.9.0/24", "-device", "virtio-net-pci,netdev=other,romfile=,mac=52:54:00:00:00:01",
-		"-netdev", "user,id=ours,ipv6=off,bootfile="+bootfile.ARM64+",tftp="+escape(dir),
+		"-netdev", "user,id=ours,ipv6=off,bootfile="+ipxe.ARM64+",tftp="+escape(dir),
 		"-device", "virtio-net-pci,netdev=ours,romfile=,mac=52:54:00:00:00:02,bootindex=1")
 	console, err := cmd.StdoutPipe()
 	if cmd.Stderr = cmd.Stdout; err == nil {

@@ -11,7 +11,7 @@ import (
 	"unicode"
 
 	"github.com/talos-provision/provision/internal/memo"
-	"github.com/talos-provision/provision/internal/system/program"
+	"github.com/talos-provision/provision/internal/system"
 )
 
 // commandPrefix begins a value of the inventory that is a command instead of a path.
@@ -85,7 +85,7 @@ func (c Command) Run(ctx context.Context) ([]byte, error) {
 	timed, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	output := bounded{end: cancel}
-	command := program.Command(timed, c.Words)
+	command := system.Command(timed, c.Words)
 	command.Dir, command.Stdout = c.Dir, &output
 	if c.Env != nil {
 		command.Env = append(command.Environ(), c.Env...)

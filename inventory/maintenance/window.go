@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/talos-provision/provision/internal/input/setting"
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // Window is a recurring time in which upgrades may begin with a node.
@@ -62,9 +62,9 @@ func (all Windows) Check() error {
 		key := fmt.Sprintf("windows[%d]", i)
 		switch {
 		case w.Cron.schedule == nil:
-			return setting.Errorf(key, " has no cron: write when it opens, such as cron: \"0 22 * * 1-5\"")
+			return input.KeyErrorf(key, " has no cron: write when it opens, such as cron: \"0 22 * * 1-5\"")
 		case w.Duration.length == 0:
-			return setting.Errorf(key, " has no duration: write how long it stays open, such as duration: 4h")
+			return input.KeyErrorf(key, " has no duration: write how long it stays open, such as duration: 4h")
 		}
 	}
 	return nil

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/talos-provision/provision/internal/system/platform"
+	"github.com/talos-provision/provision/internal/system"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -54,7 +54,7 @@ type stamp struct {
 func stampOf(info fs.FileInfo) stamp {
 	s := stamp{size: info.Size(), modified: info.ModTime().UnixNano()}
 	if sys, ok := info.Sys().(*syscall.Stat_t); ok {
-		s.changed = platform.Changed(sys).UnixNano()
+		s.changed = system.Changed(sys).UnixNano()
 		s.device, s.inode = uint64(sys.Dev), sys.Ino //nolint:unconvert // 32 bits on some systems
 	}
 	return s

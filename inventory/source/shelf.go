@@ -14,7 +14,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/system/owner"
+	"github.com/talos-provision/provision/internal/system"
 )
 
 // shelf is the folder with the checked-out generations:
@@ -122,7 +122,7 @@ func (s shelf) use(hash string) error {
 		return err
 	}
 	// Commands read this checkout without sudo. One that may not says so, which is better than rejecting the commit.
-	_ = owner.Restore(s.folder, filepath.Base(s.generations()))
+	_ = system.RestoreOwner(s.folder, filepath.Base(s.generations()))
 	if err := renameio.Symlink(filepath.Join("generations", hash), filepath.Join(s.folder, currentLink)); err != nil {
 		return err
 	}

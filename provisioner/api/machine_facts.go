@@ -2,7 +2,7 @@ package api
 
 import (
 	"github.com/talos-provision/provision/bmc/bmcreport"
-	"github.com/talos-provision/provision/provisioner/talos/machinestatus"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // Quorum says whether etcd has a leader. The values are part of the API.
@@ -55,6 +55,6 @@ type MachineFacts struct {
 	SameName bool `json:"sameName,omitempty"`
 	// Report is what the BMC says about the machine of a node that is silent or lacks a volume, and Stall what Talos says
 	// about a boot that does not end.
-	Report *bmcreport.Reading   `json:"report,omitempty"`
-	Stall  *machinestatus.Stall `json:"stall,omitempty"`
+	Report *bmcreport.Reading `json:"report,omitempty"`
+	Stall  *talos.Stall       `json:"stall,omitempty"`
 }

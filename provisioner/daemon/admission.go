@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/talos-provision/provision/internal/memo/dialonce"
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
@@ -83,7 +83,7 @@ func busyObstacle(busy *api.Error) api.Obstacle {
 // A command that is going to submit the job is refused here already if another state manages the cluster.
 func (jr *jobRunner) preview(ctx context.Context, cluster string, op operation) (busy *api.Error, err error) {
 	jr.leases.lookUpControllers(cluster) // beside the plan, so that a cluster that is down costs no time of its own
-	ctx = dialonce.Remember(ctx)
+	ctx = memo.RememberDials(ctx)
 	j := &job{op: op}
 	if j.planned, err = op.Plan(ctx); err != nil {
 		return nil, err

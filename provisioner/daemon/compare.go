@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/talos-provision/provision/internal/memo/dialonce"
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/inventory/source"
@@ -66,7 +66,7 @@ type candidate struct {
 // All are of one generation, because a commit between two of them could change which one goes first.
 func (rc *reconciler) differences(ctx context.Context, g source.Generation, name string) (api.Comparison, []candidate) {
 	defer g.Pin()()
-	ctx = dialonce.Remember(ctx)
+	ctx = memo.RememberDials(ctx)
 	c := api.Comparison{Cluster: name, Time: time.Now().UTC(), Rollouts: []api.Rollout{}}
 	settings := rc.settings.get()
 	requests := cluster.Requests(g.Tree, name)

@@ -10,7 +10,7 @@ import (
 	"github.com/talos-provision/provision/internal/fault"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
-	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
+	"github.com/talos-provision/provision/provisioner/state/clusters"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -44,7 +44,7 @@ func (o *restoreOp) Plan(ctx context.Context) (p planned, err error) {
 		return p, err
 	}
 	p = planned{digest: o.plan.Digest, changed: errRefusedSince(o.plan.Refusals), preempts: true, past: store.Past{
-		ID: o.restore.RunID(), Cluster: o.plan.Cluster, Kind: restore.Kind, Target: o.plan.Snapshot.Location, Nodes: len(o.plan.ControlPlanes), By: o.by,
+		ID: o.restore.RunID(), Cluster: o.plan.Cluster, Kind: record.KindRestore, Target: o.plan.Snapshot.Location, Nodes: len(o.plan.ControlPlanes), By: o.by,
 	}}
 	for _, controlPlane := range o.plan.ControlPlanes {
 		p.nodes = append(p.nodes, controlPlane.Node)
@@ -158,7 +158,7 @@ func (d *Daemon) AbandonRestore(ctx context.Context, name string) (info api.Rest
 
 func (mj *manualJobs) abandonRestore(ctx context.Context, name string) (api.RestoreInfo, error) {
 	registry := mj.registry(mj.inventory.newestGeneration())
-	record, err := restore.Load(registry, name)
+	record, err := clusters.LoadRestore(registry, name)
 	switch {
 	case err != nil:
 		return api.RestoreInfo{}, err
@@ -167,7 +167,7 @@ func (mj *manualJobs) abandonRestore(ctx context.Context, name string) (api.Rest
 	}
 	event := store.Event{Time: time.Now().UTC(), Run: record.Run, Cluster: name, State: string(lifecycle.Held), Message: "the restore was abandoned by " + api.Caller(ctx)}
 	info := api.RestoreInfo{ID: record.Run, Cluster: name, Snapshot: record.Snapshot, Empty: record.Emptied(), Recovering: record.First}
-	return info, errors.Join(restore.End(registry, name), mj.opts.Store.Tell(event))
+	return info, errors.Join(clusters.EndRestore(registry, name), mj.opts.Store.Tell(event))
 }
 
 // StartRestore implements api.Controller.

@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/provisioner/api"
-	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
+	"github.com/talos-provision/provision/provisioner/state/clusters"
 )
 
 func TestAGuestCanNeitherStartNorAbandonARestore(t *testing.T) {
 	t.Parallel()
 	state := openState(t)
 	err := attend(t, state, &fakeHost{state: state}, Works, func(ctx context.Context, o *Own) error {
-		if err := (restore.Record{Run: "r1", First: "n1"}).Save(o.registry(o.inventory.newestGeneration()), "demo"); err != nil {
+		if err := (clusters.Restore{Run: "r1", First: "n1"}).Save(o.registry(o.inventory.newestGeneration()), "demo"); err != nil {
 			return err
 		}
 		guest := o.Guests("demo")

@@ -15,7 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 // annotationDataChanged is when a manifest step last changed the data of a ConfigMap. It is written together with the data, so
@@ -53,13 +53,13 @@ func hasSameData(a, b *unstructured.Unstructured) bool {
 }
 
 // FindRestarts returns the workloads of some manifests that have a pod which is older than the data of one of its ConfigMaps.
-func (c *Cluster) FindRestarts(ctx context.Context, objects []map[string]any) (due []systempods.Restart, err error) {
+func (c *Cluster) FindRestarts(ctx context.Context, objects []map[string]any) (due []workloads.Restart, err error) {
 	for _, fields := range objects {
 		o := unstructured.Unstructured{Object: fields}
 		if o.GroupVersionKind().Group != appsv1.GroupName || o.GetKind() == "ReplicaSet" { // kubectl cannot restart that
 			continue
 		}
-		r := systempods.Restart{Kind: o.GetKind(), Namespace: cmp.Or(o.GetNamespace(), metav1.NamespaceDefault), Name: o.GetName()}
+		r := workloads.Restart{Kind: o.GetKind(), Namespace: cmp.Or(o.GetNamespace(), metav1.NamespaceDefault), Name: o.GetName()}
 		r.Changed, err = c.readLastDataChange(ctx, r.Namespace, listConfigMapNames(fields["spec"]))
 		if err != nil {
 			return nil, err
@@ -110,7 +110,7 @@ func (c *Cluster) readLastDataChange(ctx context.Context, namespace string, name
 }
 
 // HasRestarted reports whether all pods of a workload are known to have started after the change of its ConfigMap.
-func (c *Cluster) HasRestarted(ctx context.Context, r systempods.Restart) bool {
+func (c *Cluster) HasRestarted(ctx context.Context, r workloads.Restart) bool {
 	w := workload{kind: appsv1.SchemeGroupVersion.WithKind(r.Kind), namespace: r.Namespace, name: r.Name}
 	found, err := c.replicasOf(ctx, w, newResources(c))
 	return err == nil && !slices.ContainsFunc(found.pods, func(pod corev1.Pod) bool { return runsSinceBefore(&pod, r.Changed) })

@@ -14,7 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 // mostExaminedPods bounds the requests for a DaemonSet that crashes on every node.
@@ -22,12 +22,12 @@ const mostExaminedPods = 20
 
 // FindNetworkFaults returns the pods of the CNI, of kube-proxy and of cluster DNS that keep failing on some Nodes. It reads no
 // pod of a workload whose pods are all Ready.
-func (c *Cluster) FindNetworkFaults(ctx context.Context, onNodes map[string]bool) ([]*systempods.Fault, error) {
+func (c *Cluster) FindNetworkFaults(ctx context.Context, onNodes map[string]bool) ([]*workloads.PodFault, error) {
 	degraded, err := c.findDegradedNetworkWorkloads(ctx)
 	if err != nil {
 		return nil, c.publicFailure(ctx, "list the DaemonSets and Deployments", err)
 	}
-	var faults []*systempods.Fault
+	var faults []*workloads.PodFault
 	for _, selection := range degraded {
 		names, err := c.listUnreadyPodNames(ctx, selection, onNodes)
 		if err != nil {
@@ -112,7 +112,7 @@ func (c *Cluster) listUnreadyPodNames(ctx context.Context, selection podSelectio
 }
 
 // readFault returns the fault of a pod, and whether it has outlasted the start of its node.
-func (c *Cluster) readFault(ctx context.Context, namespace, name string) (fault *systempods.Fault, lasts bool, err error) {
+func (c *Cluster) readFault(ctx context.Context, namespace, name string) (fault *workloads.PodFault, lasts bool, err error) {
 	pod, err := pods.get(ctx, c, namespace, name)
 	if err != nil {
 		return nil, false, err

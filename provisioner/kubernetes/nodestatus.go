@@ -9,17 +9,17 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 // NodeStatus reads the conditions, the failed pods and the Lease of a node.
-func (u Upgrader) NodeStatus(ctx context.Context, node string) (podprobe.NodeStatus, error) {
+func (u Upgrader) NodeStatus(ctx context.Context, node string) (workloads.NodeStatus, error) {
 	c := u.Cluster
 	object, err := nodes.get(ctx, c, "", node)
 	if err != nil {
-		return podprobe.NodeStatus{}, c.publicFailure(ctx, "read the Node object "+node, err)
+		return workloads.NodeStatus{}, c.publicFailure(ctx, "read the Node object "+node, err)
 	}
-	status := podprobe.NodeStatus{BootID: object.Status.NodeInfo.BootID, Pressure: listPressure(object)}
+	status := workloads.NodeStatus{BootID: object.Status.NodeInfo.BootID, Pressure: listPressure(object)}
 	for _, condition := range object.Status.Conditions {
 		if condition.Type == corev1.NodeReady && condition.Status != corev1.ConditionTrue {
 			status.NotReady = cmp.Or(condition.Message, condition.Reason)

@@ -11,7 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 const (
@@ -24,12 +24,12 @@ const (
 )
 
 // findFault returns nil unless a container of the pod keeps failing.
-func (c *Cluster) findFault(pod *corev1.Pod) *systempods.Fault {
+func (c *Cluster) findFault(pod *corev1.Pod) *workloads.PodFault {
 	if pod.DeletionTimestamp != nil || finished(pod) {
 		return nil
 	}
 	for _, status := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-		fault := &systempods.Fault{Namespace: pod.Namespace, Pod: pod.Name, Container: status.Name, Node: pod.Spec.NodeName}
+		fault := &workloads.PodFault{Namespace: pod.Namespace, Pod: pod.Name, Container: status.Name, Node: pod.Spec.NodeName}
 		if lacksImage(status) && time.Since(pod.CreationTimestamp.Time) > startGrace {
 			fault.Reason = status.State.Waiting.Reason + " for the image " + status.Image
 			fault.Time = time.Now()

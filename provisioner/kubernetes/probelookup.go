@@ -9,7 +9,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 const lookupContainer = "lookup"
@@ -17,7 +17,7 @@ const lookupContainer = "lookup"
 // lookupScript asks ten times, because a Service spreads the queries over its pods, of which only some may be cut off. It
 // forgives one failure, and ends with the status of the second.
 const lookupScript = `for i in 1 2 3 4 5 6 7 8 9 10; do
-  getent ahosts ` + podprobe.ServiceName + ` && continue
+  getent ahosts ` + workloads.ServiceName + ` && continue
   status=$?
   [ "$failed" ] && exit $status
   failed=yes
@@ -25,7 +25,7 @@ done`
 
 // fullNameScript compares the addresses of a Service's two names. With four dots, the full one is first tried below each
 // search domain, where a wildcard record answers (siderolabs/talos#13870).
-const fullNameScript = `set -- $(getent ahosts ` + podprobe.ServiceName + `)
+const fullNameScript = `set -- $(getent ahosts ` + workloads.ServiceName + `)
 address=$1
 [ "$3" ] && set -- $(getent ahosts "$3")
 [ "$1" ] && [ "$1" != "$address" ] && echo misnamed >>` + corev1.TerminationMessagePathDefault + "\n"
@@ -34,7 +34,7 @@ address=$1
 const exitNotFound = 2
 
 // addLookup keeps the name servers and the search list that the kubelet gives to every pod, and only shortens the timeout.
-func addLookup(spec *corev1.PodSpec, p podprobe.Pod) {
+func addLookup(spec *corev1.PodSpec, p workloads.ProbePod) {
 	script := pathScript
 	if !p.HostNetwork {
 		script += fullNameScript + lookupScript
@@ -59,9 +59,9 @@ func readLookup(pod *corev1.Pod) error {
 		switch end := container.State.Terminated; {
 		case container.Name != lookupContainer, end == nil, end.ExitCode == 0:
 		case end.ExitCode == exitNotFound:
-			return podprobe.ErrLookupFailed
+			return workloads.ErrLookupFailed
 		default:
-			return podprobe.LookupError(fmt.Sprintf("the kubelet's image does not run sh and getent (exit code %d)", end.ExitCode))
+			return workloads.LookupError(fmt.Sprintf("the kubelet's image does not run sh and getent (exit code %d)", end.ExitCode))
 		}
 	}
 	return nil
@@ -73,21 +73,21 @@ func (c *Cluster) checkDNSEndpoints(ctx context.Context) error {
 	const dnsPort = 53
 	found, err := services.listIn(ctx, c, metav1.NamespaceSystem, metav1.ListOptions{})
 	if err != nil {
-		return podprobe.LookupError("list the Services of kube-system: " + err.Error())
+		return workloads.LookupError("list the Services of kube-system: " + err.Error())
 	}
-	problem := podprobe.ErrNoDNS
+	problem := workloads.ErrNoDNS
 	for _, service := range found {
 		if !slices.ContainsFunc(service.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port == dnsPort }) {
 			continue
 		}
 		endpoints, err := endpointSlices.listIn(ctx, c, service.Namespace, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + service.Name})
 		if err != nil {
-			return podprobe.LookupError("list the endpoints of " + service.Name + ": " + err.Error())
+			return workloads.LookupError("list the endpoints of " + service.Name + ": " + err.Error())
 		}
 		if slices.ContainsFunc(endpoints, hasReadyEndpoint) {
 			return nil
 		}
-		problem = podprobe.ErrDNSNotReady
+		problem = workloads.ErrDNSNotReady
 	}
 	return problem
 }

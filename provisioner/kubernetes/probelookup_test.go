@@ -14,11 +14,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 // runScript stands in for the kubelet. It runs the pod's own script, with a getent that has this body, and counts its calls in n.
-func (l lab) runScript(t *testing.T, probe podprobe.Pod, getent string) error {
+func (l lab) runScript(t *testing.T, probe workloads.ProbePod, getent string) error {
 	t.Helper()
 	probe.Node = "w-1"
 	probe.Image = "example.test/pause:1"
@@ -62,28 +62,28 @@ endpoints: [{addresses: [192.0.2.1], conditions: {ready: %t}}]`, ready))
 	}
 	wantResult := func(getent string, want error) {
 		t.Helper()
-		if err := l.runScript(t, podprobe.Pod{}, getent); !errors.Is(err, want) {
+		if err := l.runScript(t, workloads.ProbePod{}, getent); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", getent, err, want)
 		}
 	}
 
-	wantResult("return 2", podprobe.ErrNoDNS)
+	wantResult("return 2", workloads.ErrNoDNS)
 	create("/api/v1/namespaces/kube-system/services", "metadata: {name: own-dns}\nspec: {ports: [{port: 53, protocol: UDP}]}")
 	addEndpoint(false)
-	wantResult("return 2", podprobe.ErrDNSNotReady)
+	wantResult("return 2", workloads.ErrDNSNotReady)
 	addEndpoint(true)
 	wantResult("return 0", nil)
 	wantResult("[ $n != 10 ] || return 2", nil)
-	wantResult("[ $((n % 5)) != 0 ] || return 2", podprobe.ErrLookupFailed)
+	wantResult("[ $((n % 5)) != 0 ] || return 2", workloads.ErrLookupFailed)
 	wantResult(`echo 10.96.0.1 STREAM kubernetes.default.svc.cluster.local`, nil)
 
 	const wildcard = `case $2 in *.local) echo 192.0.2.9 STREAM a.example;; *) echo 10.96.0.1 STREAM $2.cluster.local;; esac`
-	if got, _ := errors.AsType[podprobe.PathErrors](l.runScript(t, podprobe.Pod{}, wildcard)); !errors.Is(got[podprobe.FullName], podprobe.ErrMisnamed) {
+	if got, _ := errors.AsType[workloads.ProbePathErrors](l.runScript(t, workloads.ProbePod{}, wildcard)); !errors.Is(got[workloads.ProbeFullName], workloads.ErrMisnamed) {
 		t.Errorf("with a wildcard record: %v", got)
 	}
 
-	err := l.runScript(t, podprobe.Pod{}, "return 127")
-	if !errors.As(err, new(podprobe.LookupError)) || errors.Is(err, podprobe.ErrLookupFailed) {
+	err := l.runScript(t, workloads.ProbePod{}, "return 127")
+	if !errors.As(err, new(workloads.LookupError)) || errors.Is(err, workloads.ErrLookupFailed) {
 		t.Errorf("an image without getent: %v", err)
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 // pathProgram tries all paths at once, and prints those that fail. It is Perl, because the kubelet's slim image has no other
@@ -34,7 +34,7 @@ for (my $i = 0; my ($host, $port) = splice @ARGV, 0, 2; $i++) {
 // pathScript gets the program and its arguments.
 const pathScript = `perl -e "$@" >>` + corev1.TerminationMessagePathDefault + ` || echo untested >>` + corev1.TerminationMessagePathDefault + "\n"
 
-func listPathArguments(paths []podprobe.Path) []string {
+func listPathArguments(paths []workloads.ProbePath) []string {
 	args := make([]string, 0, 2+2*len(paths))
 	args = append(args, "sh", pathProgram)
 
@@ -46,8 +46,8 @@ func listPathArguments(paths []podprobe.Path) []string {
 }
 
 // readPaths returns nil unless the termination message of the pod lists a failure.
-func readPaths(pod *corev1.Pod, paths []podprobe.Path) error {
-	failures := podprobe.PathErrors{}
+func readPaths(pod *corev1.Pod, paths []workloads.ProbePath) error {
+	failures := workloads.ProbePathErrors{}
 
 	for _, container := range pod.Status.ContainerStatuses {
 		if end := container.State.Terminated; container.Name == lookupContainer && end != nil {
@@ -64,18 +64,18 @@ func readPaths(pod *corev1.Pod, paths []podprobe.Path) error {
 	return failures
 }
 
-func addFailure(failures podprobe.PathErrors, paths []podprobe.Path, line string) {
+func addFailure(failures workloads.ProbePathErrors, paths []workloads.ProbePath, line string) {
 	kind, number, _ := strings.Cut(line, " ")
 	i, err := strconv.Atoi(number)
 	isPath := err == nil && i >= 0 && i < len(paths)
 
 	switch {
 	case kind == "closed" && isPath:
-		failures[paths[i].Name] = podprobe.ErrClosed
+		failures[paths[i].Name] = workloads.ErrClosed
 	case kind == "stalled" && isPath:
-		failures[paths[i].Name] = podprobe.ErrStalled
+		failures[paths[i].Name] = workloads.ErrStalled
 	case kind == "misnamed":
-		failures[podprobe.FullName] = podprobe.ErrMisnamed
+		failures[workloads.ProbeFullName] = workloads.ErrMisnamed
 	case kind == "untested":
 		for _, p := range paths {
 			failures[p.Name] = errors.ErrUnsupported

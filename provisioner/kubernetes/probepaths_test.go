@@ -11,12 +11,10 @@ import (
 
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
 )
 
-func pathTo(name string, listener net.Listener) podprobe.Path {
-	return podprobe.Path{Name: name, Host: "127.0.0.1", Port: listener.Addr().(*net.TCPAddr).Port} //nolint:forcetypeassert // it is TCP
+func pathTo(name string, listener net.Listener) workloads.ProbePath {
+	return workloads.ProbePath{Name: name, Host: "127.0.0.1", Port: listener.Addr().(*net.TCPAddr).Port} //nolint:forcetypeassert // it is TCP
 }
 
 func TestTheProbePodTellsAClosedPortFromALostPacket(t *testing.T) {
@@ -32,11 +30,11 @@ func TestTheProbePodTellsAClosedPortFromALostPacket(t *testing.T) {
 	silent, closed := httptest.NewUnstartedServer(nil), httptest.NewUnstartedServer(nil)
 	defer silent.Close()
 
-	paths := []podprobe.Path{pathTo("open", server.Listener), pathTo("silent", silent.Listener), pathTo("closed", closed.Listener)}
+	paths := []workloads.ProbePath{pathTo("open", server.Listener), pathTo("silent", silent.Listener), pathTo("closed", closed.Listener)}
 	closed.Close()
 
-	got, _ := errors.AsType[podprobe.PathErrors](l.runScript(t, podprobe.Pod{HostNetwork: true, Paths: paths}, ""))
-	want := map[string]error{"silent": podprobe.ErrStalled, "closed": podprobe.ErrClosed}
+	got, _ := errors.AsType[workloads.ProbePathErrors](l.runScript(t, workloads.ProbePod{HostNetwork: true, Paths: paths}, ""))
+	want := map[string]error{"silent": workloads.ErrStalled, "closed": workloads.ErrClosed}
 
 	if diff := cmp.Diff(want, map[string]error(got), cmpopts.EquateErrors()); diff != "" {
 		t.Error(diff)
@@ -47,9 +45,9 @@ var nodeChanges = map[string]func(rack){
 	"a workload is stranded when its last node loses its label": func(r rack) {
 		r.deploy("Deployment", 2)
 
-		removal := scheduling.Change{Before: scheduling.Marks{Labels: map[string]string{"rack": r.space}}}
-		taint := scheduling.Change{After: scheduling.Marks{Taints: map[string]string{"gpu": "NoSchedule"}}}
-		changes := map[string]scheduling.Change{r.first: removal, r.space + "-b": taint}
+		removal := workloads.MarksChange{Before: workloads.NodeMarks{Labels: map[string]string{"rack": r.space}}}
+		taint := workloads.MarksChange{After: workloads.NodeMarks{Taints: map[string]string{"gpu": "NoSchedule"}}}
+		changes := map[string]workloads.MarksChange{r.first: removal, r.space + "-b": taint}
 
 		r.cordon(r.space + "-c")
 		r.wantStranded(changes, 0)
@@ -81,7 +79,7 @@ var nodeChanges = map[string]func(rack){
 	},
 }
 
-func (r rack) wantStranded(changes map[string]scheduling.Change, want int) {
+func (r rack) wantStranded(changes map[string]workloads.MarksChange, want int) {
 	r.t.Helper()
 
 	if got, err := r.api.FindStranded(r.t.Context(), changes); err != nil || len(got) != want {

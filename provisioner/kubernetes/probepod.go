@@ -16,7 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 const (
@@ -27,7 +27,7 @@ const (
 
 // RunProbePod lets the cluster start a pod on a node, and removes it again. The pod belongs to a Job, so that it never
 // blocks a drain, and Kubernetes removes it if this process is killed.
-func (u Upgrader) RunProbePod(ctx context.Context, p podprobe.Pod) error {
+func (u Upgrader) RunProbePod(ctx context.Context, p workloads.ProbePod) error {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 	c := u.Cluster
@@ -68,12 +68,12 @@ func (c *Cluster) connectToPod(ctx context.Context, name string) error {
 	defer cancel()
 	answer, err := c.requests.Get().AbsPath("/api/v1/namespaces", probeNamespace, "pods", name, "proxy/probe").MaxRetries(0).DoRaw(ctx)
 	if err != nil && !strings.Contains(string(answer), "connection refused") {
-		return podprobe.ErrUnreachable
+		return workloads.ErrProbeUnreachable
 	}
 	return nil
 }
 
-func newProbeJob(p podprobe.Pod) *batchv1.Job {
+func newProbeJob(p workloads.ProbePod) *batchv1.Job {
 	labels := map[string]string{labelName: probeName}
 	return &batchv1.Job{
 		TypeMeta:   metav1.TypeMeta{APIVersion: batchv1.SchemeGroupVersion.String(), Kind: "Job"},
@@ -91,7 +91,7 @@ func newProbeJob(p podprobe.Pod) *batchv1.Job {
 //
 // It has no requests, so that it fits on a busy node, and is not deleted by force. Otherwise kubelet 1.33 may take the deletion
 // for a resize, on which it panics without cgroupsPerQOS (doPodResizeAction in pkg/kubelet/kuberuntime).
-func newProbePodSpec(p podprobe.Pod) corev1.PodSpec {
+func newProbePodSpec(p workloads.ProbePod) corev1.PodSpec {
 	const pauseUser = 65535
 	onNode := corev1.NodeSelectorTerm{
 		MatchFields: []corev1.NodeSelectorRequirement{{Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpIn, Values: []string{p.Node}}},
@@ -136,18 +136,18 @@ func describeCreation(err error) error {
 	case err == nil:
 		return nil
 	case errors.As(err, new(*apierrors.StatusError)):
-		return &podprobe.Error{Problem: "the API server refuses the probe pod", Message: err.Error(), NotCreated: true}
+		return &workloads.ProbeError{Problem: "the API server refuses the probe pod", Message: err.Error(), NotCreated: true}
 	}
-	return &podprobe.Error{Problem: "the API server does not respond", Message: err.Error(), NotCreated: true}
+	return &workloads.ProbeError{Problem: "the API server does not respond", Message: err.Error(), NotCreated: true}
 }
 
 // awaitProbePod returns at the first failure, because a new pod tries again sooner than the kubelet's backoff.
 func (c *Cluster) awaitProbePod(ctx context.Context, job string, poll time.Duration) (running *corev1.Pod, _ error) {
-	last := &podprobe.Error{Problem: "the controller manager has not created the probe pod"}
+	last := &workloads.ProbeError{Problem: "the controller manager has not created the probe pod"}
 	err := wait.PollUntilContextCancel(ctx, poll, true, func(ctx context.Context) (bool, error) {
 		found, err := pods.listIn(ctx, c, probeNamespace, metav1.ListOptions{LabelSelector: batchv1.JobNameLabel + "=" + job})
 		if err != nil && ctx.Err() == nil {
-			last = &podprobe.Error{Problem: "the probe pod cannot be read", Message: err.Error()}
+			last = &workloads.ProbeError{Problem: "the probe pod cannot be read", Message: err.Error()}
 		}
 		if len(found) == 0 {
 			return false, nil
@@ -155,7 +155,7 @@ func (c *Cluster) awaitProbePod(ctx context.Context, job string, poll time.Durat
 		pod := &found[0]
 		if pod.Status.Phase == corev1.PodRunning {
 			running = pod
-			last = &podprobe.Error{Problem: "the probe pod has not finished its lookups"}
+			last = &workloads.ProbeError{Problem: "the probe pod has not finished its lookups"}
 			return !isLookingUp(pod), nil
 		}
 		if last = c.describeProbePod(ctx, pod); last.Message != "" {
@@ -170,9 +170,9 @@ func (c *Cluster) awaitProbePod(ctx context.Context, job string, poll time.Durat
 }
 
 // describeProbePod has a Message if Kubernetes has reported a failure.
-func (c *Cluster) describeProbePod(ctx context.Context, pod *corev1.Pod) *podprobe.Error {
+func (c *Cluster) describeProbePod(ctx context.Context, pod *corev1.Pod) *workloads.ProbeError {
 	if pod.Spec.NodeName == "" {
-		problem := &podprobe.Error{Problem: "default-scheduler has not scheduled the probe pod"}
+		problem := &workloads.ProbeError{Problem: "default-scheduler has not scheduled the probe pod"}
 		for _, condition := range pod.Status.Conditions {
 			if condition.Reason == corev1.PodReasonUnschedulable {
 				problem.Message = condition.Message
@@ -192,7 +192,7 @@ func (c *Cluster) describeProbePod(ctx context.Context, pod *corev1.Pod) *podpro
 	if message == "" {
 		message = c.readSandboxFailure(ctx, pod)
 	}
-	return &podprobe.Error{Problem: "the kubelet has not started the probe pod", Message: message}
+	return &workloads.ProbeError{Problem: "the kubelet has not started the probe pod", Message: message}
 }
 
 // readSandboxFailure asks the events, because the status of a pod without a sandbox only says ContainerCreating.

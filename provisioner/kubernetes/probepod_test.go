@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 // awaitProbePods returns the pods in kube-system once there are so many.
@@ -35,7 +35,7 @@ func TestTheProbePodIsRestrictedReportsItsStatusAndIsRemoved(t *testing.T) {
 	const restricted = `{"metadata": {"labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}`
 	_, err := l.Client.CoreV1().Namespaces().Patch(t.Context(), metav1.NamespaceSystem, types.MergePatchType, []byte(restricted), metav1.PatchOptions{})
 	must(t, err)
-	probe := podprobe.Pod{Node: l.node(t, "w-1"), Image: "example.test/pause:1", Timeout: 2 * patience, Poll: 100 * time.Millisecond}
+	probe := workloads.ProbePod{Node: l.node(t, "w-1"), Image: "example.test/pause:1", Timeout: 2 * patience, Poll: 100 * time.Millisecond}
 	pods := l.Client.CoreV1().Pods(metav1.NamespaceSystem)
 	for want, status := range map[string]corev1.PodStatus{
 		"":          {Phase: corev1.PodRunning},
@@ -49,7 +49,7 @@ func TestTheProbePodIsRestrictedReportsItsStatusAndIsRemoved(t *testing.T) {
 		pod.ResourceVersion, pod.Status.Phase, pod.Status.ContainerStatuses = "", status.Phase, status.ContainerStatuses
 		_, err := pods.UpdateStatus(t.Context(), &pod, metav1.UpdateOptions{})
 		must(t, err)
-		failure := new(podprobe.Error)
+		failure := new(workloads.ProbeError)
 		if err := <-result; errors.As(err, &failure) != (want != "") || failure.Message != want {
 			t.Errorf("want the message %q, got %#v", want, err)
 		}

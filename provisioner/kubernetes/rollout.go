@@ -50,7 +50,7 @@ func (c *Cluster) RolledOut(ctx context.Context, objects []map[string]any) error
 	return nil
 }
 
-// addPodCause continues an error with a pod of the workload that is not Ready. It wraps a *systempods.Fault if there is one.
+// addPodCause continues an error with a pod of the workload that is not Ready. It wraps a *workloads.PodFault if there is one.
 func (c *Cluster) addPodCause(ctx context.Context, w workload, shortfall error) error {
 	found, _ := c.replicasOf(ctx, w, newResources(c)) // the shortfall is reported without a pod
 	unready := slices.DeleteFunc(found.pods, func(pod corev1.Pod) bool { return ready(&pod) })

@@ -11,10 +11,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
 )
 
-func (u workloadClient) FindStranded(ctx context.Context, changes map[string]scheduling.Change) ([]workloads.Ref, error) {
+func (u workloadClient) FindStranded(ctx context.Context, changes map[string]workloads.MarksChange) ([]workloads.Ref, error) {
 	c := u.Cluster
 
 	now, err := c.readRooms(ctx)
@@ -42,7 +41,7 @@ func (u workloadClient) FindStranded(ctx context.Context, changes map[string]sch
 }
 
 // changeNode leaves alone what the machine config does not manage.
-func changeNode(old *corev1.Node, change scheduling.Change) *corev1.Node {
+func changeNode(old *corev1.Node, change workloads.MarksChange) *corev1.Node {
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: old.Name, Labels: map[string]string{}}}
 
 	maps.Copy(node.Labels, old.Labels)

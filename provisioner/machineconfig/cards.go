@@ -16,7 +16,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/machineconfig/nics"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -39,7 +38,7 @@ func (c Config) CheckLinks(ip string, present []talos.Link) (warnings []string, 
 		switch reason := l.explainCutOff(l.vipLinks[vip], present); {
 		case reason == "" || !c.ControlPlane():
 		case vip == inventory.EndpointUse("", c.Endpoint()).Address && !c.renamesNICs():
-			err = fmt.Errorf("%w; the machine's NICs are%s", &nics.EndpointError{VIP: vip, Reason: reason}, listCards(present))
+			err = fmt.Errorf("%w; the machine's NICs are%s", &EndpointError{VIP: vip, Reason: reason}, listCards(present))
 		default:
 			warnings = append(warnings, fmt.Sprintf("no NIC can carry the VIP %s, because %s", vip, reason))
 		}

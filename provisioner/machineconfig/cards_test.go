@@ -8,7 +8,6 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/machineconfig/nics"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -64,7 +63,7 @@ func TestEveryNamedLinkIsJudgedByWhatItCarries(t *testing.T) {
 	} {
 		warnings, err := controlPlaneWith(t, tt.interfaces, tt.documents).CheckLinks("10.40.0.11", twoNICs())
 		got := fits
-		switch _, ofEndpoint := errors.AsType[*nics.EndpointError](err); {
+		switch _, ofEndpoint := errors.AsType[*machineconfig.EndpointError](err); {
 		case ofEndpoint:
 			got = noEndpoint
 		case err != nil:

@@ -8,7 +8,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
@@ -68,7 +68,7 @@ type Drift struct {
 	// AddsMTU is true if Whole states the MTU of a link for which the running config states none.
 	AddsMTU bool
 	// NodeChange has the labels and taints of both configs.
-	NodeChange scheduling.Change
+	NodeChange workloads.MarksChange
 	// Observers has the paths of the keys by what shows that they work. A key that the node ignores has none.
 	Observers map[Observer][]string
 	// Quick is true if there are keys, and none of them restarts anything, touches the network or needs a reboot.
@@ -217,7 +217,7 @@ func (d *Drift) judge(before, after tree) (err error) {
 	if d.Holdings != nil && c.changesWorkerToken() {
 		return nil
 	}
-	d.NodeChange = scheduling.Change{Before: c.before.readMarks(), After: c.after.readMarks()}
+	d.NodeChange = workloads.MarksChange{Before: c.before.readMarks(), After: c.after.readMarks()}
 	d.AddsMTU = c.addsMTU()
 	if d.MTUReset, err = c.resetMTUs(); err != nil {
 		return err

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 // breakage is something that the running cluster depends on.
@@ -33,7 +33,7 @@ var (
 	breaksKubePrism  = &breakage{name: "kubeprism", harm: "kube-proxy, the CNI and other pods that use KubePrism lose the Kubernetes API at its old port", rendered: true}
 	breaksHostDNS    = &breakage{name: "host-dns", harm: "running CoreDNS pods lose their upstream, and resolve no external names until they are recreated"}
 	breaksTrust      = &breakage{name: "trust", harm: "clients, tokens or Secrets of a CA or key stop working, or a rotation that the inventory does not have is undone"}
-	breaksScheduling = &breakage{name: scheduling.Breaking, harm: "a label or taint changes, and no node matches some workload any more"}
+	breaksScheduling = &breakage{name: workloads.BreaksScheduling, harm: "a label or taint changes, and no node matches some workload any more"}
 	breaksRole       = &breakage{name: "role", harm: "a control plane cannot become a worker in place, nor the reverse", forbidden: true}
 	breaksSecrets    = &breakage{name: "secrets", harm: "the node would leave its cluster, or lose access to the cluster's data", forbidden: true}
 	breaksEncryption = &breakage{name: "encryption", harm: "Talos could not open the system volume", forbidden: true}

@@ -7,7 +7,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/inventory/legacy"
 	"github.com/talos-provision/provision/provisioner/machineconfig/patches"
 )
 
@@ -15,7 +14,7 @@ import (
 // documents generates. The links and machine.install have values of the node, and are generated in their form already.
 func (s Source) withLegacySections(c Config, n inventory.Node, bundle *secrets.Bundle) (Config, error) {
 	var kinds []string
-	for _, section := range legacy.Sections() {
+	for _, section := range inventory.LegacySections() {
 		if slices.Contains(n.LegacySections, section.Name) && section.Name != inventory.LegacyInstall && section.Name != inventory.LegacyInterfaces {
 			kinds = append(kinds, section.Kinds...)
 		}

@@ -20,7 +20,6 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/inventory/legacy"
 	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
@@ -136,7 +135,7 @@ func (p *generatedPatch) servers(w inventory.Network) {
 
 // serverDocuments sets the DNS and time servers since Talos 1.14.
 func (p *generatedPatch) serverDocuments(n inventory.Node, w inventory.Network) {
-	if slices.Contains(n.LegacySections, legacy.Resolver) {
+	if slices.Contains(n.LegacySections, inventory.LegacyResolver) {
 		p.servers(inventory.Network{DNS: w.DNS})
 		w = inventory.Network{NTP: w.NTP}
 	}

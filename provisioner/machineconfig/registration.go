@@ -10,7 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/wording"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
@@ -95,7 +95,7 @@ func (t tree) managedMarks() (marks []Mark) {
 	return marks
 }
 
-func (t tree) readMarks() scheduling.Marks {
+func (t tree) readMarks() workloads.NodeMarks {
 	read := func(mapping *yaml.Node) map[string]string {
 		values := map[string]string{}
 		for _, key := range keysOf(mapping) {
@@ -105,7 +105,7 @@ func (t tree) readMarks() scheduling.Marks {
 		return values
 	}
 
-	return scheduling.Marks{Labels: read(t.first("KubeNodeConfig.labels")), Taints: read(t.first("KubeNodeConfig.taints"))}
+	return workloads.NodeMarks{Labels: read(t.first("KubeNodeConfig.labels")), Taints: read(t.first("KubeNodeConfig.taints"))}
 }
 
 // Registration has labels and taints with which a kubelet would create its Node.

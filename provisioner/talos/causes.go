@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/wording/logline"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // FailureCauses returns the last error of the container runtime if that does not work, or else of each static pod that has
@@ -23,7 +23,7 @@ func (a Admin) FailureCauses(ctx context.Context, host string) (causes []string,
 		containers, errRuntime := listContainers(ctx, c)
 		if errRuntime != nil {
 			log, err := readLog(ctx, c, "cri", logTail)
-			add("the container runtime", logline.FindLast(log, pluginLine))
+			add("the container runtime", wording.FindLastLine(log, pluginLine))
 			return err
 		}
 		pods, err := listStaticPods(ctx, c)
@@ -33,7 +33,7 @@ func (a Admin) FailureCauses(ctx context.Context, host string) (causes []string,
 			if exit.at.Before(configured) {
 				continue
 			}
-			add(pod.Metadata.Name, logline.FindLastError(exit.log))
+			add(pod.Metadata.Name, wording.FindLastError(exit.log))
 			if pod.Metadata.Name == string(APIServer) && len(causes) > 0 {
 				break // the others exit without it
 			}
@@ -77,9 +77,9 @@ func explainCrash(event string, readLog func() string) string {
 	if err != nil {
 		return event
 	}
-	line := logline.FindLastError(tail)
+	line := wording.FindLastError(tail)
 	if line == "" && indentedLine.MatchString(tail) {
-		line = logline.FindLastFatal(readLog())
+		line = wording.FindLastFatal(readLog())
 	}
 	if line == "" {
 		return event

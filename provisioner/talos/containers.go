@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/talos-provision/provision/internal/wording/logline"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // podDefinition is the part of a static pod by which its containers are judged.
@@ -142,7 +142,7 @@ func (p staticPod) readExit(ctx context.Context, c *session, containers []*machi
 // readRecentExit also returns a crash of the last minute if the container runs again, as it does for moments in a crash loop.
 func (p staticPod) readRecentExit(ctx context.Context, c *session, containers []*machine.ContainerInfo) containerExit {
 	stopped := slices.DeleteFunc(slices.Clone(containers), func(o *machine.ContainerInfo) bool { return o.GetStatus() == containerRunning })
-	if exit := p.readExit(ctx, c, stopped); time.Since(exit.at) < time.Minute && logline.FindLastFatal(exit.log) != "" {
+	if exit := p.readExit(ctx, c, stopped); time.Since(exit.at) < time.Minute && wording.FindLastFatal(exit.log) != "" {
 		return exit
 	}
 	return p.readExit(ctx, c, containers)

@@ -18,7 +18,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
-	"github.com/talos-provision/provision/internal/wording/logline"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // Effects are what a node has made of its active config. Values that a version does not report are empty.
@@ -104,9 +104,9 @@ func (e *Effects) readPods(ctx context.Context, c *session) error {
 		}
 		exit := p.readExit(ctx, c, containers)
 		switch {
-		case p.needsAPIServer() && apiOutage.MatchString(logline.FindLastError(exit.log)):
+		case p.needsAPIServer() && apiOutage.MatchString(wording.FindLastError(exit.log)):
 			pod.Ready, pod.Exit = false, "" // an API server may be Ready a minute before it serves
-		case logline.FindLastFatal(exit.log) != "":
+		case wording.FindLastFatal(exit.log) != "":
 			crash := p.describeCrash(ctx, c, containers, exit)
 			crash.Exit = cmp.Or(pod.Exit, crash.Exit) // only the status has an exit code
 			pod = crash

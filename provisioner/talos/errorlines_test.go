@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/internal/wording/logline"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // errorLogs have the forms of the logs of a real node, and their last errors.
@@ -21,7 +21,7 @@ var errorLogs = map[string]string{
 func TestTheLastErrorOfALogIsFoundWithoutItsEscapes(t *testing.T) {
 	t.Parallel()
 	for log, want := range errorLogs {
-		if got := logline.FindLastError(log); got != want {
+		if got := wording.FindLastError(log); got != want {
 			t.Errorf("%q: got %q", log, got)
 		}
 	}
@@ -43,7 +43,7 @@ func FuzzLastError(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, log string) {
 		parseLastTime(log)
-		if got := shortenChain(logline.FindLastError(log)); len(got) > 2*longestFailure || strings.Contains(got, "\n") {
+		if got := shortenChain(wording.FindLastError(log)); len(got) > 2*longestFailure || strings.Contains(got, "\n") {
 			t.Errorf("got %q", got)
 		}
 	})

@@ -14,7 +14,7 @@ import (
 	"github.com/siderolabs/crypto/x509"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
-	"github.com/talos-provision/provision/internal/memo/dialonce"
+	"github.com/talos-provision/provision/internal/memo"
 )
 
 // peer is what a TLS handshake shows about a server.
@@ -41,7 +41,7 @@ func connect(ctx context.Context, address string, patience time.Duration) (net.C
 	dialer := net.Dialer{Timeout: patience, KeepAliveConfig: net.KeepAliveConfig{
 		Enable: true, Idle: 5 * time.Second, Interval: 2 * time.Second, Count: 3,
 	}}
-	conn, err := dialonce.Dial(ctx, address, func() (net.Conn, error) { return dialer.DialContext(ctx, "tcp", address) })
+	conn, err := memo.Dial(ctx, address, func() (net.Conn, error) { return dialer.DialContext(ctx, "tcp", address) })
 	if err != nil {
 		return nil, dialError(address, err)
 	}

@@ -16,8 +16,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
-
-	"github.com/talos-provision/provision/provisioner/talos/machinestatus"
 )
 
 // bootIDPath contains an ID that the kernel creates at each boot.
@@ -95,8 +93,8 @@ func (r *Running) readStatus(ctx context.Context, c *session) error {
 	spec := machine.TypedSpec()
 	r.Stage, r.Ready, r.StatusChanged = spec.Stage.String(), spec.Status.Ready, machine.Metadata().Updated()
 	for _, reported := range spec.Status.UnmetConditions {
-		condition := machinestatus.Condition{Name: machinestatus.Name(reported.Name), Reason: reported.Reason}
-		if condition.Name == machinestatus.Time {
+		condition := Condition{Name: ConditionName(reported.Name), Reason: reported.Reason}
+		if condition.Name == ConditionTime {
 			if servers := readTimeServers(ctx, c); len(servers) > 0 {
 				condition.Reason += " with " + strings.Join(servers, " or ")
 			}

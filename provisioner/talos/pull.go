@@ -14,8 +14,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-
-	"github.com/talos-provision/provision/provisioner/talos/machinestatus"
 )
 
 // pullTimeout limits a pull. The node itself gives up after 20 min.
@@ -172,7 +170,7 @@ func layerLine(id string, p *machine.ImageServicePullLayerProgress) string {
 }
 
 func imageAbsent(s *status.Status) bool {
-	return s.Code() == codes.NotFound || machinestatus.IsImageAbsent(s.Message())
+	return s.Code() == codes.NotFound || IsImageAbsent(s.Message())
 }
 
 // pullError removes the config's values, because containerd names the URL of the mirror (I9).

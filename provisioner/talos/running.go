@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/talos/machinestatus"
 )
 
 // Running is what a configured node reports to its administrator. Values that a version does not
@@ -70,7 +69,7 @@ type Running struct {
 	Failures    []Failure
 	Diagnostics []Diagnostic
 	// Stall has what holds up its boot.
-	Stall machinestatus.Stall
+	Stall Stall
 	// Model and BIOSVersion are from SMBIOS. Talos reports the version since 1.14.
 	Model, BIOSVersion string
 	// EtcdQuota is the largest size of a control plane's etcd database in bytes, or 0 if it is unknown or unlimited.

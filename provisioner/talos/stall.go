@@ -13,7 +13,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
 	"github.com/talos-provision/provision/inventory/release"
-	"github.com/talos-provision/provision/provisioner/talos/machinestatus"
 )
 
 // This file reads what holds up a boot.
@@ -33,7 +32,7 @@ func (r *Running) readFailedVolumes(ctx context.Context, c *session) error {
 		id := printable(v.Metadata().ID())
 		isAwaited := id == constants.EphemeralPartitionLabel || strings.HasPrefix(r.Stall.Task, "mount") || r.holdsUpTPMLock(ctx, c, v.Metadata().ID())
 
-		r.Stall.Volumes = append(r.Stall.Volumes, machinestatus.Volume{
+		r.Stall.Volumes = append(r.Stall.Volumes, StalledVolume{
 			ID: id, Error: condense(redactorFor(ctx, c, "").clean(v.TypedSpec().ErrorMessage)),
 			StopsBoot: isAwaited && r.Stage == runtime.MachineStageBooting.String(),
 		})
@@ -99,7 +98,7 @@ func (r *redactor) cleanKeepingImage(message string) string {
 
 // findFailedPull returns the zero Pull unless etcd or the kubelet lacks its image. Talos retries for 20 minutes, and only logs the
 // error meanwhile. Then the service stays Failed (PullWithRetriesAndTimeout).
-func findFailedPull(ctx context.Context, c *session, host string, services []Service) machinestatus.Pull {
+func findFailedPull(ctx context.Context, c *session, host string, services []Service) StalledPull {
 	for _, s := range services {
 		if s.ID != "etcd" && s.ID != string(Kubelet) {
 			continue
@@ -115,11 +114,11 @@ func findFailedPull(ctx context.Context, c *session, host string, services []Ser
 		}
 
 		if match := pullFailure.FindStringSubmatch(message); match != nil {
-			return machinestatus.Pull{Service: s.ID, Image: match[1], Error: match[2], GaveUp: s.State == "Failed"}
+			return StalledPull{Service: s.ID, Image: match[1], Error: match[2], GaveUp: s.State == "Failed"}
 		}
 	}
 
-	return machinestatus.Pull{}
+	return StalledPull{}
 }
 
 // readPendingPull returns the last error about the image of a service, unless that image has arrived since.

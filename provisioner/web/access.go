@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/system/sudo"
+	"github.com/talos-provision/provision/internal/system"
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/api/transport"
@@ -27,7 +27,7 @@ func (s *Server) identify(r *http.Request) (caller, error) {
 				Code: api.CodeForbidden, Message: "only the daemon's user may use its socket", Hint: "run the command as that user, or use --server with a token",
 			}
 		}
-		return caller{role: roleAdmin, name: sudo.Name(from.uid, name, r.Header.Get(api.SudoHeader))}, nil
+		return caller{role: roleAdmin, name: system.CallerName(from.uid, name, r.Header.Get(api.SudoHeader))}, nil
 	}
 	creds := s.credentials.Load()
 	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); scheme != "" {

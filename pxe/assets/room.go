@@ -10,7 +10,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/talos-provision/provision/internal/system/platform"
+	"github.com/talos-provision/provision/internal/system"
 )
 
 // maxFile limits the size of a boot file, in bytes. The largest real ones are ISOs with many
@@ -129,7 +129,7 @@ func diskUsage(dir string, skip func(path string) bool) (int64, error) {
 }
 
 func freeSpace(dir string) (int64, error) {
-	disk, err := platform.MeasureDisk(dir)
+	disk, err := system.MeasureDisk(dir)
 	return disk.Free, err
 }
 

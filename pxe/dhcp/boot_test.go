@@ -67,7 +67,7 @@ func TestLongBootURLs(t *testing.T) {
 		base := "http://10.0.0.1:8080/"
 		base += strings.Repeat("x", c.length-len(base)-len(pathScript))
 		r := newRig(t, func(o *Options) { o.BootURL = base })
-		offer := r.reply(packet{options: with(discover, ipxe())})
+		offer := r.reply(packet{options: with(discover, fromIPXE())})
 		want := base + pathScript
 		wantOption(t, offer, 67, []byte(want+"\x00"))
 		if got := offer.BootFileName; c.header != (got == want) || !c.header && got != "" {
@@ -130,7 +130,7 @@ func TestOneMachineHasAnHTTPBootPathOfItsOwn(t *testing.T) {
 		{testMAC, http(7), "http://10.0.0.1:8080/uki/52-54-00-12-34-56/amd64.efi"},
 		{testMAC, http(20), "http://10.0.0.1:8080/ipxe/undionly.kpxe"}, // a BIOS cannot start an EFI program
 		{testMAC, uefi(), "snponly.efi"},
-		{testMAC, ipxe(), scriptURL},
+		{testMAC, fromIPXE(), scriptURL},
 		{"52:54:00:12:34:57", http(16), "http://10.0.0.1:8080/ipxe/snponly.efi"},
 	} {
 		for _, p := range []packet{{mac: tc.mac, options: with(discover, tc.options)}, {mac: tc.mac, options: with(request, tc.options, address(54, "10.0.0.1"))}} {
@@ -188,7 +188,7 @@ func TestAssertivePXEOffer(t *testing.T) {
 	if !bytes.Contains(offer.ToBytes(), []byte{0x2b, 4, 6, 1, 8, 0xff}) {
 		t.Error("no option 43 with discovery control 8")
 	}
-	wantNoOptions(t, r.reply(packet{mac: "52:54:00:00:00:01", options: with(discover, ipxe())}), 60, 43)
+	wantNoOptions(t, r.reply(packet{mac: "52:54:00:00:00:01", options: with(discover, fromIPXE())}), 60, 43)
 }
 
 // P7: an ordinary client gets an address and no boot options.

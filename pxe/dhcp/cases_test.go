@@ -217,7 +217,7 @@ func TestBootPortOfAFullServer(t *testing.T) {
 		t.Errorf("observed %+v", d.Lease)
 	}
 	// On this port, iPXE gets the script, and HTTP boot its URL.
-	wantOption(t, onWire(t, ask(packet{ciaddr: "10.0.0.57", options: with(inform, ipxe())}).Reply), 67, []byte(scriptURL+"\x00"))
+	wantOption(t, onWire(t, ask(packet{ciaddr: "10.0.0.57", options: with(inform, fromIPXE())}).Reply), 67, []byte(scriptURL+"\x00"))
 	r.source = netip.AddrPortFrom(netip.IPv4Unspecified(), 68) // infra#1363: no broadcast if an address is known
 	if d := ask(packet{ciaddr: "10.0.0.57", options: with(request, uefi())}); d.Reply.To.String() != "10.0.0.57:68" {
 		t.Errorf("answer to %s, want ciaddr", d.Reply.To)
@@ -253,14 +253,14 @@ func TestProxyWithoutConfiguredAddress(t *testing.T) {
 	r := newRig(t, func(o *Options) {
 		o.Mode, o.Subnets, o.ServerAddress, o.BootURL, o.BootPort = ModeProxy, nil, netip.Addr{}, "", 8080
 	})
-	offer := r.reply(packet{options: with(discover, ipxe())})
+	offer := r.reply(packet{options: with(discover, fromIPXE())})
 	wantOption(t, offer, 54, []byte{10, 0, 0, 1})
 	wantOption(t, offer, 67, []byte(scriptURL+"\x00"))
 	if !offer.IsBroadcast() {
 		t.Error("a proxy offer to a client without an address is not marked broadcast")
 	}
 	r.silent(packet{options: with(discover, plain())})
-	d := r.silent(packet{options: with(request, ipxe(), address(54, "10.0.0.9"), address(50, "10.0.0.77"))})
+	d := r.silent(packet{options: with(request, fromIPXE(), address(54, "10.0.0.9"), address(50, "10.0.0.77"))})
 	if d.Problem != nil || d.Lease == nil || d.Lease.IP.String() != "10.0.0.77" || d.Lease.Class != ClassIPXE {
 		t.Errorf("decision %+v, want the address noted and no problem: the other server is there by intention", d)
 	}

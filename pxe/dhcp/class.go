@@ -3,7 +3,7 @@ package dhcp
 import (
 	"fmt"
 
-	"github.com/talos-provision/provision/pxe/ipxe/bootfile"
+	"github.com/talos-provision/provision/pxe/ipxe"
 )
 
 // Class is the kind of a DHCP client.
@@ -71,22 +71,22 @@ const (
 // pxeFiles lists what a PXE ROM downloads by TFTP. Other architectures cannot boot Talos and get no
 // offer.
 var pxeFiles = map[Arch]string{
-	ArchBIOS:     bootfile.Undionly,
-	ArchEFIx64:   bootfile.SNPOnly,
-	ArchEFIEBC:   bootfile.SNPOnly,
-	ArchEFIARM64: bootfile.ARM64,
-	ArchUBootA64: bootfile.ARM64,
+	ArchBIOS:     ipxe.Undionly,
+	ArchEFIx64:   ipxe.SNPOnly,
+	ArchEFIEBC:   ipxe.SNPOnly,
+	ArchEFIARM64: ipxe.ARM64,
+	ArchUBootA64: ipxe.ARM64,
 }
 
 // httpFiles lists what UEFI HTTP boot downloads. Some firmware reports its PXE architecture with
 // class HTTPClient, and gets the same file.
 var httpFiles = map[Arch]string{
-	ArchHTTPx64:   bootfile.SNPOnly,
-	ArchEFIx64:    bootfile.SNPOnly,
-	ArchEFIEBC:    bootfile.SNPOnly,
-	ArchHTTPARM64: bootfile.ARM64,
-	ArchEFIARM64:  bootfile.ARM64,
-	ArchHTTPBIOS:  bootfile.Undionly,
+	ArchHTTPx64:   ipxe.SNPOnly,
+	ArchEFIx64:    ipxe.SNPOnly,
+	ArchEFIEBC:    ipxe.SNPOnly,
+	ArchHTTPARM64: ipxe.ARM64,
+	ArchEFIARM64:  ipxe.ARM64,
+	ArchHTTPBIOS:  ipxe.Undionly,
 }
 
 var talosArchs = map[Arch]string{
@@ -104,5 +104,5 @@ const longestHTTPPath = "/uki/52-54-00-00-00-00/amd64.efi"
 
 // bootPaths lists all paths that may follow the boot URL in option 67.
 func bootPaths() []string {
-	return []string{pathScript, pathBinaries + bootfile.Undionly, pathBinaries + bootfile.SNPOnly, pathBinaries + bootfile.ARM64}
+	return []string{pathScript, pathBinaries + ipxe.Undionly, pathBinaries + ipxe.SNPOnly, pathBinaries + ipxe.ARM64}
 }

@@ -114,7 +114,7 @@ func TestReplyAddressing(t *testing.T) {
 	}
 	t.Run("no address and no broadcast flag: broadcast all the same", func(t *testing.T) {
 		t.Parallel()
-		d := newRig(t).ask(packet{options: with(discover, ipxe())})
+		d := newRig(t).ask(packet{options: with(discover, fromIPXE())})
 		if d.Reply.To.String() != "255.255.255.255:68" || d.Reply.Interface != 7 || d.Reply.From.String() != "10.0.0.1" {
 			t.Errorf("leaves to %s by %d from %s", d.Reply.To, d.Reply.Interface, d.Reply.From)
 		}

@@ -13,7 +13,7 @@ import (
 func FuzzDecide(f *testing.F) {
 	seeds := []packet{
 		{options: with(discover, uefi())},
-		{options: with(discover, ipxe())},
+		{options: with(discover, fromIPXE())},
 		{options: with(discover, plain())},
 		{options: with(request, uefi(), address(54, "10.0.0.1"), address(50, "10.0.0.100"))},
 		{options: with(request, uefi(), address(50, "10.0.0.100"))},

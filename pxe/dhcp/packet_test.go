@@ -100,7 +100,7 @@ func romOptions(arch byte, extra ...[]byte) [][]byte {
 	return append([][]byte{option(93, 0, arch), text(60, "PXEClient:Arch:000xx:UNDI:002001")}, extra...)
 }
 
-func ipxe() [][]byte { return uefi(text(77, "iPXE"), option(175, 0x13, 1, 1)) }
+func fromIPXE() [][]byte { return uefi(text(77, "iPXE"), option(175, 0x13, 1, 1)) }
 
 func plain() [][]byte { return [][]byte{option(55, 1, 3, 6, 15, 26)} }
 

@@ -103,7 +103,7 @@ func TestScriptEndsTheWatch(t *testing.T) {
 		r.advance(time.Second)
 	}
 	for xid := range uint32(20) { // an iPXE that gets the script loads no binary
-		if _, d := r.boots(xid+100, ipxe()); d.Problem != nil {
+		if _, d := r.boots(xid+100, fromIPXE()); d.Problem != nil {
 			t.Fatalf("problem %+v", d.Problem)
 		}
 	}
@@ -158,7 +158,7 @@ func TestAdmission(t *testing.T) {
 	admit := func(o *Options) {
 		o.Admit = func(mac string) Admission { asked[mac] = true; return policy[mac] }
 	}
-	for name, options := range map[string][][]byte{"ROM": uefi(), "iPXE": ipxe(), "unsupported": romOptions(10)} {
+	for name, options := range map[string][][]byte{"ROM": uefi(), "iPXE": fromIPXE(), "unsupported": romOptions(10)} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, admit)
 			offer := r.reply(packet{mac: "52:54:00:00:00:01", options: with(discover, options)})
@@ -243,7 +243,7 @@ func TestSeveralLinks(t *testing.T) {
 	r := newRig(t, func(o *Options) { o.ServerAddress, o.BootURL, o.BootPort = netip.Addr{}, "", 8080 })
 	for i, want := range []string{"10.0.0.1", "10.20.0.1"} {
 		r.link = Link{Index: 7 + i, Addresses: []netip.Prefix{netip.MustParsePrefix(want + "/16")}}
-		d := r.ask(packet{mac: netMAC([]byte{2, 0, 0, 0, 0, byte(i)}), options: with(discover, ipxe())})
+		d := r.ask(packet{mac: netMAC([]byte{2, 0, 0, 0, 0, byte(i)}), options: with(discover, fromIPXE())})
 		offer := onWire(t, d.Reply)
 		wantOption(t, offer, 54, netip.MustParseAddr(want).AsSlice())
 		wantOption(t, offer, 67, []byte("http://"+want+":8080/autoexec.ipxe\x00"))

@@ -9,8 +9,6 @@ import (
 
 	"golang.org/x/net/ipv4"
 	"golang.org/x/sys/unix"
-
-	"github.com/talos-provision/provision/pxe/dhcp/dhcpsocket"
 )
 
 const (
@@ -23,7 +21,7 @@ const (
 )
 
 func openSocket(ctx context.Context, address, device string) (*ipv4.PacketConn, netip.AddrPort, error) {
-	conn, err := dhcpsocket.Listen(ctx, address, device)
+	conn, err := BindPort(ctx, address, device)
 	if err != nil {
 		return nil, netip.AddrPort{}, explainListen(address, device, err)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/talos-provision/provision/internal/system/platform"
+	"github.com/talos-provision/provision/internal/system"
 )
 
 // ackPoll is how often the kernel is asked for acknowledgements.
@@ -56,7 +56,7 @@ func (c *rawConn) acknowledged(ctx context.Context, patience time.Duration) bool
 			pending, reset bool
 			err            error
 		)
-		if closed := c.Control(func(fd uintptr) { pending, reset, err = platform.Delivery(int(fd)) }); closed != nil {
+		if closed := c.Control(func(fd uintptr) { pending, reset, err = system.Delivery(int(fd)) }); closed != nil {
 			return false
 		}
 		switch {

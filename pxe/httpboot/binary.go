@@ -8,14 +8,14 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/talos-provision/provision/pxe/ipxe/bootfile"
+	"github.com/talos-provision/provision/pxe/ipxe"
 )
 
 // binaryName finds the name of a binary in the path of a request, or returns "". It ignores case
 // and directories, because some tools insert a MAC as a directory.
 func binaryName(urlPath string) string {
 	name := strings.ToLower(path.Base(strings.ReplaceAll(urlPath, `\`, "/")))
-	if !bootfile.Known(name) {
+	if !ipxe.Known(name) {
 		return ""
 	}
 	return name
@@ -23,7 +23,7 @@ func binaryName(urlPath string) string {
 
 func openBinary(dir, name string) (*os.File, error) {
 	err := fs.ErrNotExist
-	for _, file := range bootfile.Files(name) {
+	for _, file := range ipxe.Files(name) {
 		f, openErr := os.Open(filepath.Join(dir, file))
 		if openErr == nil {
 			return f, nil

@@ -13,8 +13,6 @@ import (
 	"strings"
 
 	"github.com/google/renameio/v2"
-
-	"github.com/talos-provision/provision/pxe/ipxe/bootfile"
 )
 
 // Release is a Debian package of iPXE.
@@ -39,11 +37,11 @@ func Pinned() Release {
 		},
 		SHA256: "eeaca79dbde0fb86c102bf1d362c6f6a67ed0ddab38b3dd12e1b332339f5dd99",
 		Binaries: map[string]string{
-			bootfile.SNPOnly:  "9a624b4e05ebc25718a7658356628a352532bd278e7a50465a36ab94a7c4e580",
-			bootfile.ARM64:    "5369815eee98bf98b28a18af9a57207f9096a3b4e542ed3df1eb3f5b28d3d9a9",
-			bootfile.Undionly: "391bfe580ec9f823d046ee390765d6c389f482b9a8b9fae0f90871cd8ff57828",
-			"ipxe-amd64.efi":  "6095eb23f4173674a3dc124a2a6d3cdeed514172793306a10d525f57b97cdc6a",
-			"ipxe.pxe":        "2593429c7c5c9cdd9376206c08dd1752fab23693fbf80a2576f44880c9f9f2fa",
+			SNPOnly:          "9a624b4e05ebc25718a7658356628a352532bd278e7a50465a36ab94a7c4e580",
+			ARM64:            "5369815eee98bf98b28a18af9a57207f9096a3b4e542ed3df1eb3f5b28d3d9a9",
+			Undionly:         "391bfe580ec9f823d046ee390765d6c389f482b9a8b9fae0f90871cd8ff57828",
+			"ipxe-amd64.efi": "6095eb23f4173674a3dc124a2a6d3cdeed514172793306a10d525f57b97cdc6a",
+			"ipxe.pxe":       "2593429c7c5c9cdd9376206c08dd1752fab23693fbf80a2576f44880c9f9f2fa",
 		},
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/pxe/ipxe/bootfile"
+	"github.com/talos-provision/provision/pxe/ipxe"
 )
 
 // cleanName normalises a requested name: without a leading slash, and in lower case. It returns
@@ -37,18 +37,18 @@ func resolve(requested string) (string, bool) {
 		return "", false
 	}
 	folder, base := path.Split(name)
-	if base == bootfile.Autoexec {
-		return bootfile.Autoexec, true
+	if base == ipxe.Autoexec {
+		return ipxe.Autoexec, true
 	}
 	if folder != "" {
 		if _, err := net.ParseMAC(strings.TrimSuffix(folder, "/")); err != nil {
 			return "", false
 		}
 	}
-	if bootfile.Known(base) {
+	if ipxe.Known(base) {
 		return base, true
 	}
-	known := bootfile.Names()
+	known := ipxe.Names()
 	slices.SortFunc(known, func(a, b string) int { return len(b) - len(a) })
 	for _, candidate := range known {
 		if strings.HasPrefix(base, candidate) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"unicode"
 
-	"github.com/talos-provision/provision/pxe/ipxe/bootfile"
+	"github.com/talos-provision/provision/pxe/ipxe"
 )
 
 func TestResolve(t *testing.T) {
@@ -74,7 +74,7 @@ func FuzzResolve(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, requested string) {
 		name, ok := resolve(requested)
-		if ok && !bootfile.Known(name) && name != bootfile.Autoexec || !ok && name != "" {
+		if ok && !ipxe.Known(name) && name != ipxe.Autoexec || !ok && name != "" {
 			t.Errorf("resolve(%q) = %q, %v: not of the table", requested, name, ok)
 		}
 		cleaned, ok := cleanName(requested)

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/net/ipv4"
 	"golang.org/x/time/rate"
 
-	"github.com/talos-provision/provision/pxe/ipxe/bootfile"
+	"github.com/talos-provision/provision/pxe/ipxe"
 )
 
 // Server serves TFTP on one well-known port. Call New, Listen and Serve in this order.
@@ -181,9 +181,9 @@ func (s *Server) transfer(t *Transfer, requested string, to io.ReaderFrom) error
 func (s *Server) content(requested string, local netip.Addr) (name string, content []byte, err error) {
 	name, ok := resolve(requested)
 	switch {
-	case !ok || name == bootfile.Autoexec && s.options.Autoexec == nil:
+	case !ok || name == ipxe.Autoexec && s.options.Autoexec == nil:
 		return "", nil, errMissing
-	case name == bootfile.Autoexec:
+	case name == ipxe.Autoexec:
 		return name, []byte(s.options.Autoexec(local)), nil
 	}
 	content, err = s.store.read(name)

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/talos-provision/provision/pxe/ipxe/bootfile"
+	"github.com/talos-provision/provision/pxe/ipxe"
 )
 
 // largestFile limits the memory for one file. iPXE binaries have about 1 MB.
@@ -31,7 +31,7 @@ type keptFile struct {
 }
 
 func (s *store) read(name string) ([]byte, error) {
-	for _, candidate := range bootfile.Files(name) {
+	for _, candidate := range ipxe.Files(name) {
 		content, err := s.readFile(filepath.Join(s.dir, candidate))
 		if !errors.Is(err, fs.ErrNotExist) {
 			return content, err

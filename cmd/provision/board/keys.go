@@ -6,7 +6,7 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 
-	"github.com/talos-provision/provision/internal/wording/shown"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // action is what a key needs from outside the model.
@@ -120,7 +120,7 @@ func (m *model) edit(k tea.KeyPressMsg) {
 
 // typed adds text to the filter, which was typed or pasted.
 func (m *model) typed(text string) {
-	if text = m.filter + shown.Line(text); len(text) <= maxFilter {
+	if text = m.filter + wording.EscapeLine(text); len(text) <= maxFilter {
 		m.setFilter(text)
 	}
 }

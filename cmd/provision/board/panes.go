@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/wording/shown"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // paneView returns the lines of the open pane, from the line to which it has been scrolled.
@@ -103,7 +103,7 @@ func (m *model) events(r *row, zone *time.Location) []string {
 		sentence, _, _ := strings.Cut(text, "\n  ") // an error may end with a table
 		lines = append(lines, wrap(head+Clean(sentence), m.width, min(len(head), m.width/3))...)
 		for _, row := range strings.Split(text[len(sentence):], "\n")[1:] {
-			lines = append(lines, wrap("    "+shown.Line(row), m.width, 8)...)
+			lines = append(lines, wrap("    "+wording.EscapeLine(row), m.width, 8)...)
 		}
 	}
 	if len(r.events) == 0 {

@@ -5,12 +5,12 @@ import (
 
 	"charm.land/lipgloss/v2"
 
-	"github.com/talos-provision/provision/internal/wording/shown"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // Clean returns text from a machine on one line and without control characters, as a cell of the board
 // needs it.
-func Clean(text string) string { return strings.TrimSpace(shown.Line(text)) }
+func Clean(text string) string { return strings.TrimSpace(wording.EscapeLine(text)) }
 
 // plain returns true if each byte of the text is a printable ASCII character, and therefore one cell
 // wide.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/clock"
-	"github.com/talos-provision/provision/internal/system/owner"
+	"github.com/talos-provision/provision/internal/system"
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -46,7 +46,7 @@ configuration or inventory error; 130 interrupted.`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if c, err := a.loadConfig(); err == nil && c.Client.Server == "" { // under sudo, it would otherwise belong to root
-				owner.Create(localFolder(&c), 0o700)
+				system.CreateOwned(localFolder(&c), 0o700)
 			}
 			return a.withBackups(cmd.Context(), "taking an etcd snapshot of", func(ctx context.Context, d daemonClient) error {
 				take := d.TakeSnapshot

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/memo/dialonce"
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/api/causes"
 	"github.com/talos-provision/provision/provisioner/api/client"
@@ -41,7 +41,7 @@ func (s *session) diagnoseReport(ctx context.Context, report health.Report) diag
 		return result
 	}
 
-	err := s.withDaemon(dialonce.Remember(ctx), s.needToDiagnose(), func(ctx context.Context, d daemonClient) (err error) {
+	err := s.withDaemon(memo.RememberDials(ctx), s.needToDiagnose(), func(ctx context.Context, d daemonClient) (err error) {
 		if d.own() { // a serving daemon has its own comparison
 			s.meanwhile(func() string { return "comparing the running nodes with the inventory" }, func() { _, err = d.Compare(ctx, report.Cluster) })
 		}
@@ -83,7 +83,7 @@ func (w *causeWatch) describe(ctx context.Context, nodes []health.Node) string {
 
 	var causes []string
 
-	err := w.s.withDaemon(dialonce.Remember(ctx), w.s.needToDiagnose(), func(ctx context.Context, d daemonClient) error {
+	err := w.s.withDaemon(memo.RememberDials(ctx), w.s.needToDiagnose(), func(ctx context.Context, d daemonClient) error {
 		c, err := d.Diagnose(ctx, w.s.flags.cluster)
 
 		for _, b := range c.Blockers {

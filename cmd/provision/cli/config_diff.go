@@ -11,7 +11,6 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"github.com/talos-provision/provision/internal/wording"
-	"github.com/talos-provision/provision/internal/wording/shown"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -116,7 +115,7 @@ var diffStyles = map[byte]ansi.Style{
 // print writes colors to the terminal itself, because w would escape them.
 func (p palette) print(w io.Writer, mark byte, text string) {
 	if style, painted := diffStyles[mark]; painted && p.terminal != nil {
-		_, _ = fmt.Fprintln(p.terminal, style.Styled(shown.Line(text)))
+		_, _ = fmt.Fprintln(p.terminal, style.Styled(wording.EscapeLine(text)))
 		return
 	}
 	say(w, "%s\n", text)
@@ -208,7 +207,7 @@ func writeDiffBlock(text *strings.Builder, diffs []health.ConfigDiff, limit int)
 		if strings.ContainsRune("#@!", rune(l.mark)) {
 			ofKey = 0
 		}
-		line = wording.Clip(shown.Line(line), widest)
+		line = wording.Clip(wording.EscapeLine(line), widest)
 		switch isFull = isFull || text.Len()+block.Len()+len(line)+frame > limit; {
 		case isFull || ofKey > mostPerKey+1:
 			left++

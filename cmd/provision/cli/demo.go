@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/internal/system/platform"
+	"github.com/talos-provision/provision/internal/system"
 )
 
 // demos are the demos that fleetsim has. The first one is the default.
@@ -65,7 +65,7 @@ func aroundDash(c *cobra.Command, args []string) (before, after []string) {
 // startDemo replaces this process by fleetsim. The emulator is a program of its own, because it links every
 // type of Kubernetes, which the program that runs as a service should not carry.
 func startDemo(name string, flags []string) error {
-	if platform.CanBoot() != nil {
+	if system.CanBoot() != nil {
 		return usageError("the demo boots emulated machines, which needs Linux: run it on a Linux host or in a virtual machine")
 	}
 	self, err := os.Executable()

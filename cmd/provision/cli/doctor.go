@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
-	"github.com/talos-provision/provision/internal/system/platform"
+	"github.com/talos-provision/provision/internal/system"
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/daemon/host"
@@ -49,7 +49,7 @@ type doctorReport struct {
 }
 
 func (a *app) doctor(ctx context.Context) error {
-	if err := platform.CanBoot(); err != nil { // the findings would give advice that cannot help on this host
+	if err := system.CanBoot(); err != nil { // the findings would give advice that cannot help on this host
 		return err
 	}
 	s, err := a.open()

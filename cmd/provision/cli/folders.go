@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
-	"github.com/talos-provision/provision/internal/system/owner"
+	"github.com/talos-provision/provision/internal/system"
 )
 
 // localFolder has the state file, the leases and the socket. With etcd, it has only the last two.
@@ -22,9 +22,9 @@ func (a *app) restoreOwners() {
 	}
 	schematicID := strings.Repeat("[0-9a-f]", 64)
 	err := errors.Join(
-		owner.Restore(localFolder(c), "state.db*", "leases*", "run.sock", "inventory", "inventory.zip*", "backups"),
-		owner.Restore(c.Backup.Folder, a.flags.cluster),
-		owner.Restore(c.Assets.Cache, schematicID, "sha256", "versions.json"),
+		system.RestoreOwner(localFolder(c), "state.db*", "leases*", "run.sock", "inventory", "inventory.zip*", "backups"),
+		system.RestoreOwner(c.Backup.Folder, a.flags.cluster),
+		system.RestoreOwner(c.Assets.Cache, schematicID, "sha256", "versions.json"),
 	)
 	if err == nil {
 		return

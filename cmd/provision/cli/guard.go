@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"github.com/talos-provision/provision/internal/system/platform"
+	"github.com/talos-provision/provision/internal/system"
 )
 
 // guard is a small process that restores the terminal if this process ends without doing so, because of a panic
@@ -51,7 +51,7 @@ func startGuard(ctx context.Context, terminal *os.File, log *slog.Logger) *guard
 }
 
 func newGuard(ctx context.Context, terminal *os.File) (*guard, error) {
-	state, err := unix.IoctlGetTermios(int(terminal.Fd()), platform.GetTermios)
+	state, err := unix.IoctlGetTermios(int(terminal.Fd()), system.GetTermios)
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +133,7 @@ func watchOver(in io.Reader, terminal *os.File, errOut io.Writer) error {
 		return nil
 	}
 	_, err = io.WriteString(terminal, resetSequence)
-	err = errors.Join(err, unix.IoctlSetTermios(int(terminal.Fd()), platform.SetTermios, &state))
+	err = errors.Join(err, unix.IoctlSetTermios(int(terminal.Fd()), system.SetTermios, &state))
 	if len(last) > 0 && terminalOf(errOut) != nil {
 		// The beginning of the crash report was on the board's screen, which is gone. The crashing process
 		// itself prints the rest on the present screen.

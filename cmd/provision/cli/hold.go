@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/internal/system/sudo"
-	"github.com/talos-provision/provision/internal/wording/shown"
+	"github.com/talos-provision/provision/internal/system"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -152,7 +152,7 @@ func (a *app) listHolds(ctx context.Context) error {
 	if s.asJSON {
 		return a.printJSON(holds)
 	}
-	asTyped := shown.NewWriter(&a.stdout) // a.out would complete the commands in a reason
+	asTyped := wording.NewEscapingWriter(&a.stdout) // a.out would complete the commands in a reason
 	return tableOf(asTyped, []string{"CLUSTER", "NODE", "SINCE", "BY", "REASON"}, holds, func(h store.Hold) []string {
 		return []string{h.Cluster, h.Node, h.Since.Local().Format(time.DateTime), orDash(h.By), h.Reason}
 	})
@@ -177,5 +177,5 @@ func userName() string {
 	if err != nil {
 		return "somebody"
 	}
-	return sudo.Name(os.Getuid(), u.Username, sudo.Caller())
+	return system.CallerName(os.Getuid(), u.Username, system.SudoCaller())
 }

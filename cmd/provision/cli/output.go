@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/talos-provision/provision/internal/wording/shown"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
@@ -77,10 +77,10 @@ type argument struct{ any }
 
 // Format implements fmt.Formatter.
 func (v argument) Format(state fmt.State, verb rune) {
-	fit := shown.Line
+	fit := wording.EscapeLine
 	switch v.any.(type) {
 	case lines, finding.Finding:
-		fit = shown.Lines
+		fit = wording.EscapeLines
 	}
 	_, _ = io.WriteString(state, fit(fmt.Sprintf(fmt.FormatString(state, verb), v.any)))
 }
@@ -109,7 +109,7 @@ func (a *app) printItem(value any) error {
 }
 
 func (a *app) printYAML(mark string, value any) error {
-	text, err := shown.YAML(value)
+	text, err := wording.EscapeYAML(value)
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func bareTable(w io.Writer, rows [][]string) error {
 	for _, row := range rows {
 		cells := make([]string, len(row))
 		for i, cell := range row {
-			cells[i] = shown.Line(cell)
+			cells[i] = wording.EscapeLine(cell)
 		}
 		if _, err := fmt.Fprintln(t, strings.TrimRight(strings.Join(cells, "\t"), "\t")); err != nil {
 			return err

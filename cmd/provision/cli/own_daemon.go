@@ -7,8 +7,7 @@ import (
 	"io/fs"
 	"time"
 
-	"github.com/talos-provision/provision/internal/system/owner"
-	"github.com/talos-provision/provision/internal/system/platform"
+	"github.com/talos-provision/provision/internal/system"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/daemon/host"
@@ -75,13 +74,13 @@ func (s *session) withOwnDaemon(ctx context.Context, n need, command func(contex
 
 // openState opens the state. Only a duty that writes creates it.
 func (s *session) openState(ctx context.Context, n need) (*store.Store, error) {
-	if err := platform.CanBoot(); err != nil && n.duty == daemon.Boots { // before advice about rights, which would not help
+	if err := system.CanBoot(); err != nil && n.duty == daemon.Boots { // before advice about rights, which would not help
 		return nil, usageError("%v", err)
 	}
 	options := s.config.StoreOptions(s.log)
 	options.ReadOnly = !n.duty.Writes()
 	if n.duty.Writes() {
-		owner.Create(localFolder(&s.config), 0o700)
+		system.CreateOwned(localFolder(&s.config), 0o700)
 		defer s.restoreOwners()
 	}
 	state, err := store.Connect(ctx, cmp.Or(n.stateCopy, s.config.StateLocation()), options)

@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/talos-provision/provision/internal/wording"
-	"github.com/talos-provision/provision/internal/wording/shown"
 )
 
 // The intervals at which a command tells that it still works. A line on a terminal is replaced every
@@ -77,7 +76,7 @@ func (a *app) showProgress(terminal *os.File, text string) {
 	a.screen.mu.Lock()
 	defer a.screen.mu.Unlock()
 	if width, _, err := term.GetSize(int(terminal.Fd())); err == nil && width > 1 {
-		text = cut(shown.Line(text), width-1)
+		text = cut(wording.EscapeLine(text), width-1)
 	}
 	a.screen.progress = nil
 	if text != "" {

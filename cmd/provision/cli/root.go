@@ -19,7 +19,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/internal/secret"
-	"github.com/talos-provision/provision/internal/wording/shown"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory/isolation"
 	"github.com/talos-provision/provision/provisioner/setup/bundlefile"
 	"github.com/talos-provision/provision/provisioner/setup/sops"
@@ -178,8 +178,8 @@ func Run(ctx context.Context, args []string, caller Caller) int {
 		completing: slices.ContainsFunc(args, isCompletionRequest),
 	}
 	a.placedOut.to = &a.stdout
-	a.out = shown.NewWriter(&a.placedOut)
-	a.errOut = shown.NewWriter(&a.placedErrOut)
+	a.out = wording.NewEscapingWriter(&a.placedOut)
+	a.errOut = wording.NewEscapingWriter(&a.placedErrOut)
 	root := rootCommand(a)
 	root.SetArgs(args)
 	defer a.restoreOwners()

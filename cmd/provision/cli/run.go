@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
-	"github.com/talos-provision/provision/internal/memo/dialonce"
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/job/install"
@@ -85,7 +85,7 @@ func (s *session) install(ctx context.Context, request api.RunRequest) error {
 	f := s.flags
 	return s.withInventory(ctx, need{duty: s.unlessDry(daemon.Boots), read: s.choose, kubeconfig: f.kubeconfig}, func(ctx context.Context, d daemonClient) error {
 		if f.compares || f.dryRun {
-			ctx = dialonce.Remember(ctx)
+			ctx = memo.RememberDials(ctx)
 		}
 		if f.compares && !d.own() {
 			early := startComparison(ctx, d.daemonAPI, request.Cluster)

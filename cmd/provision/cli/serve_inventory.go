@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
-	"github.com/talos-provision/provision/internal/system/owner"
+	"github.com/talos-provision/provision/internal/system"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -38,7 +38,7 @@ func (f *followed) open(ctx context.Context, d *daemon.Daemon) (err error) {
 		f.src, err = source.NewDirectory(source.DirectoryOptions{Options: options, Path: c.Inventory, Former: c.FormerInventory(), Credentials: credentialFiles})
 		return err
 	}
-	owner.Create(c.Checkouts(), 0o700)
+	system.CreateOwned(c.Checkouts(), 0o700)
 	if f.src, err = NewGitSource(c.Serve.Git, c.Checkouts(), options); err != nil {
 		return err
 	}

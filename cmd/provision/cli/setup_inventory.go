@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
-	"github.com/talos-provision/provision/internal/system/platform"
+	"github.com/talos-provision/provision/internal/system"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/setup/discovery"
 )
@@ -138,7 +138,7 @@ func (s *setup) printNextSteps(out io.Writer, f flags) error {
 
 // proposeInit returns the remedy for a host without settings, or "" if init is none.
 func proposeInit(a *app) string {
-	if a.configFile() != "" || platform.CanBoot() != nil {
+	if a.configFile() != "" || system.CanBoot() != nil {
 		return ""
 	}
 	return fmt.Sprintf("there is no %s: run `%s`, which keeps an existing inventory, or pass --config", settings.DefaultFile, a.flags.propose("init"))

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
-	"github.com/talos-provision/provision/internal/system/owner"
+	"github.com/talos-provision/provision/internal/system"
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -242,7 +242,7 @@ func restoreState(ctx context.Context, c settings.File, file, target string) err
 		if _, err := os.Lstat(target); err == nil { // refuse before the leases are written
 			return fmt.Errorf("restore into the state %s: %w: move it aside first: mv %s %s.aside", target, store.ErrTaken, target, target)
 		}
-		owner.Create(localFolder(&c), 0o700)
+		system.CreateOwned(localFolder(&c), 0o700)
 		if withLeases, err = restoreLeases(file, c.LeaseFile()); err != nil {
 			return err
 		}

@@ -8,12 +8,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/talos-provision/provision/internal/wording/shown"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // terminalOf returns the terminal behind a reader or writer, or nil if there is none.
 func terminalOf(stream any) *os.File {
-	if w, clean := stream.(*shown.Writer); clean {
+	if w, clean := stream.(*wording.EscapingWriter); clean {
 		stream = w.Behind()
 	}
 	if w, places := stream.(*placingWriter); places {

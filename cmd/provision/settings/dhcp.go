@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/input/setting"
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/pxe/dhcp"
 )
 
@@ -71,7 +71,7 @@ type TFTP struct {
 
 func (t TFTP) check() error {
 	if t.BlockSize != 0 && (t.BlockSize < 512 || t.BlockSize > 1468) {
-		return setting.Errorf("tftp.blockSize", " is %d: must be 512 to 1468; use the smallest MTU on the path to the machines, minus 32", t.BlockSize)
+		return input.KeyErrorf("tftp.blockSize", " is %d: must be 512 to 1468; use the smallest MTU on the path to the machines, minus 32", t.BlockSize)
 	}
 	return nil
 }
@@ -96,24 +96,24 @@ func (c *File) checkDHCP() error {
 	switch c.DHCP.Mode {
 	case ModeServer:
 		if len(c.DHCP.Subnets) > 0 && !placed {
-			return setting.Errorf("network", ": set interface or address, so that nodes can reach this host")
+			return input.KeyErrorf("network", ": set interface or address, so that nodes can reach this host")
 		}
 	case ModeProxy:
 		if !placed {
-			return setting.Errorf("network", ": set interface or address, so that nodes can reach this host")
+			return input.KeyErrorf("network", ": set interface or address, so that nodes can reach this host")
 		}
 		if len(c.DHCP.Subnets) > 0 {
-			return setting.Errorf("dhcp.subnets", ": in proxy mode another server leases the addresses: remove subnets, or use mode server")
+			return input.KeyErrorf("dhcp.subnets", ": in proxy mode another server leases the addresses: remove subnets, or use mode server")
 		}
 	case ModeOff:
 	default:
-		return setting.Errorf("dhcp.mode", " is %q: must be server, proxy or off", c.DHCP.Mode)
+		return input.KeyErrorf("dhcp.mode", " is %q: must be server, proxy or off", c.DHCP.Mode)
 	}
 	if _, known := admissions[c.DHCP.Unknown]; !known {
-		return setting.Errorf("dhcp.unknown", " is %q: must be boot, lease or silent", c.DHCP.Unknown)
+		return input.KeyErrorf("dhcp.unknown", " is %q: must be boot, lease or silent", c.DHCP.Unknown)
 	}
 	if c.Network.Interface != "" && len(c.Network.Interfaces) > 0 {
-		return setting.Errorf("network", ": set interface or interfaces, not both")
+		return input.KeyErrorf("network", ": set interface or interfaces, not both")
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/talos-provision/provision/internal/input/setting"
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/job/backup"
 	"github.com/talos-provision/provision/provisioner/job/install"
@@ -98,11 +98,11 @@ func (p Power) Limits() power.Limits {
 func (p Power) check() error {
 	switch {
 	case p.Parallel < 1:
-		return setting.Errorf("power.parallel", " is %d: must be at least 1", p.Parallel)
+		return input.KeyErrorf("power.parallel", " is %d: must be at least 1", p.Parallel)
 	case p.PerChassis < 0 || p.PerRack < 0:
-		return setting.Errorf("power.perChassis", " is %d and power.perRack %d: use a number of nodes, or 0 for no limit", p.PerChassis, p.PerRack)
+		return input.KeyErrorf("power.perChassis", " is %d and power.perRack %d: use a number of nodes, or 0 for no limit", p.PerChassis, p.PerRack)
 	case p.Window < 0 || p.Jitter < 0:
-		return setting.Errorf("power.window", " is %s and power.jitter %s: a duration cannot be negative", p.Window, p.Jitter)
+		return input.KeyErrorf("power.window", " is %s and power.jitter %s: a duration cannot be negative", p.Window, p.Jitter)
 	}
 	return nil
 }
@@ -220,10 +220,10 @@ func (c *File) check() error {
 		return err
 	}
 	if _, err := lifecycle.ParseShare(c.Budgets.MaxFailures); err != nil {
-		return setting.Errorf("budgets.maxFailures", ": %w", err)
+		return input.KeyErrorf("budgets.maxFailures", ": %w", err)
 	}
 	if c.Budgets.RebootsPerDay < 1 {
-		return setting.Errorf("budgets.rebootsPerDay", ": %d is less than 1; `provision suspend` blocks all automatic work", c.Budgets.RebootsPerDay)
+		return input.KeyErrorf("budgets.rebootsPerDay", ": %d is less than 1; `provision suspend` blocks all automatic work", c.Budgets.RebootsPerDay)
 	}
 	if err := c.Admin.check(); err != nil {
 		return err

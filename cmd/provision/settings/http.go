@@ -3,8 +3,8 @@ package settings
 import (
 	"net/http"
 
-	"github.com/talos-provision/provision/internal/input/setting"
-	"github.com/talos-provision/provision/internal/system/owner"
+	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/internal/system"
 	"github.com/talos-provision/provision/pxe/assets"
 )
 
@@ -23,7 +23,7 @@ type HTTP struct {
 
 func (c HTTP) check() error {
 	if c.MaxTransfers < 0 {
-		return setting.Errorf("http.maxTransfers", " is %d: use a number of concurrent downloads, or 0 for no limit", c.MaxTransfers)
+		return input.KeyErrorf("http.maxTransfers", " is %d: use a number of concurrent downloads, or 0 for no limit", c.MaxTransfers)
 	}
 	return nil
 }
@@ -49,11 +49,11 @@ type Assets struct {
 func (a Assets) check() error {
 	switch {
 	case a.TokenFile != "" && a.Username+a.PasswordFile != "":
-		return setting.Errorf("assets.tokenFile", " cannot be used together with assets.username or assets.passwordFile: remove one of them")
+		return input.KeyErrorf("assets.tokenFile", " cannot be used together with assets.username or assets.passwordFile: remove one of them")
 	case a.Username != "" && a.PasswordFile == "":
-		return setting.Errorf("assets.username", " needs assets.passwordFile")
+		return input.KeyErrorf("assets.username", " needs assets.passwordFile")
 	case a.PasswordFile != "" && a.Username == "":
-		return setting.Errorf("assets.passwordFile", " needs assets.username")
+		return input.KeyErrorf("assets.passwordFile", " needs assets.username")
 	}
 	return nil
 }
@@ -76,7 +76,7 @@ func (b *byteSize) UnmarshalText(text []byte) error {
 // AssetCache opens the cache of boot files.
 func (c *File) AssetCache(o assets.Options) (*assets.Cache, error) {
 	o.Dir, o.Factory, o.Quota = c.Assets.Cache, c.Assets.Factory, int64(c.Assets.Quota)
-	owner.Create(o.Dir, 0o755)
+	system.CreateOwned(o.Dir, 0o755)
 	if o.Client == nil {
 		o.Client = c.Assets.Client()
 	}

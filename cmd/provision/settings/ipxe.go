@@ -4,7 +4,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/talos-provision/provision/pxe/ipxe/bootfile"
+	"github.com/talos-provision/provision/pxe/ipxe"
 )
 
 // systemIPXE belongs to the package manager, so the program only reads it.
@@ -14,7 +14,7 @@ func ipxeBeside(file string) string { return filepath.Join(filepath.Dir(file), "
 
 // defaultIPXEDir prefers the binaries that `provision assets ipxe` has fetched.
 func defaultIPXEDir(file string) string {
-	if dir := ipxeBeside(file); exists(filepath.Join(dir, bootfile.Undionly)) {
+	if dir := ipxeBeside(file); exists(filepath.Join(dir, ipxe.Undionly)) {
 		return dir
 	}
 	return systemIPXE

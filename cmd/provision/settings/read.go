@@ -15,7 +15,6 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/input/setting"
 	"github.com/talos-provision/provision/internal/input/yamlhint"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/pxe/dhcp"
@@ -67,7 +66,7 @@ type places map[string]string
 
 // in adds the place to an error about a setting.
 func (p places) in(err error) error {
-	key, found := setting.KeyOf(err)
+	key, found := input.KeyOf(err)
 	if !found || p[key] == "" {
 		return err
 	}

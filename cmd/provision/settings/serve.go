@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/talos-provision/provision/internal/input/setting"
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/provisioner/safety/allowlist"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -181,38 +181,38 @@ func (c *File) LeaseFile() string { return filepath.Join(c.folder(), "leases") }
 
 func (c *Admin) check() error {
 	if (len(c.Admins) > 0 || len(c.Readers) > 0) && c.ClientCAFile == "" {
-		return setting.Errorf("admin.admins", " and admin.readers refer to client certificates: set admin.clientCAFile")
+		return input.KeyErrorf("admin.admins", " and admin.readers refer to client certificates: set admin.clientCAFile")
 	}
 	if c.Listen == "" || c.Listen == adminOff {
 		return nil
 	}
 	host, _, err := net.SplitHostPort(c.Listen)
 	if err != nil {
-		return setting.Errorf("admin.listen", " %s: %w", c.Listen, err)
+		return input.KeyErrorf("admin.listen", " %s: %w", c.Listen, err)
 	}
 	if (c.CertFile == "") != (c.KeyFile == "") {
-		return setting.Errorf("admin.certFile", " and admin.keyFile must be set together")
+		return input.KeyErrorf("admin.certFile", " and admin.keyFile must be set together")
 	}
 	address, err := netip.ParseAddr(host)
 	local := host == "localhost" || err == nil && address.IsLoopback()
 	if !local && (c.CertFile == "" || c.TokenFile == "" && c.ClientCAFile == "") {
-		return setting.Errorf("admin.listen", " %s is reachable from other hosts: set admin.certFile and keyFile, and a tokenFile or clientCAFile, or listen on 127.0.0.1", c.Listen)
+		return input.KeyErrorf("admin.listen", " %s is reachable from other hosts: set admin.certFile and keyFile, and a tokenFile or clientCAFile, or listen on 127.0.0.1", c.Listen)
 	}
 	return nil
 }
 
 func (c *Serve) check() error {
 	if c.KeepEvents < 0 {
-		return setting.Errorf("serve.keepEvents", " is %d: use a number of events, or 0 for the default", c.KeepEvents)
+		return input.KeyErrorf("serve.keepEvents", " is %d: use a number of events, or 0 for the default", c.KeepEvents)
 	}
 	if c.ProbeInterval < 0 {
-		return setting.Errorf("serve.probeInterval", " is %s: use a duration such as 30s, or 0s for no probes", c.ProbeInterval)
+		return input.KeyErrorf("serve.probeInterval", " is %s: use a duration such as 30s, or 0s for no probes", c.ProbeInterval)
 	}
 	if c.Git.URL == "" && (c.Git.Branch != "" || len(c.Git.VerifyKeys) > 0) {
-		return setting.Errorf("serve.git", " has no url")
+		return input.KeyErrorf("serve.git", " has no url")
 	}
 	if err := allowlist.Allowed(c.Git.Allow).Check(); err != nil {
-		return setting.Below("serve.git.allow.", err)
+		return input.BelowKey("serve.git.allow.", err)
 	}
 	return nil
 }

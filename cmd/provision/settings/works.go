@@ -8,7 +8,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/system/platform"
+	"github.com/talos-provision/provision/internal/system"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/pxe"
@@ -19,7 +19,7 @@ import (
 // and `doctor` use it, so they give the same reason. Problems that may pass, such as a port in use, are
 // found when the services start.
 func (c *File) Works() error {
-	if err := platform.CanBoot(); err != nil {
+	if err := system.CanBoot(); err != nil {
 		return err
 	}
 	if err := pxe.CheckIPXEDir(c.IPXEDir); err != nil {

@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/talos-provision/provision/pxe/ipxe/bootfile"
+	"github.com/talos-provision/provision/pxe/ipxe"
 )
 
 // daemonImage is the image that deploy/kubernetes names.
@@ -21,8 +21,8 @@ func (l *Lab) writeDaemon(layer *layerWriter) error {
 		layer.copyWithNetworkCapabilities("usr/bin/provision", filepath.Join(l.Files, "provision")),
 		layer.addLink("usr/local/bin/"+daemonImage, "/usr/bin/provision"),
 		layer.copyFile("usr/bin/sops", filepath.Join(l.Files, "sops")),
-		layer.copyFile("usr/lib/ipxe/"+bootfile.SNPOnly, filepath.Join(l.Files, "ipxe", bootfile.SNPOnly)),
-		layer.copyFile("usr/lib/ipxe/"+bootfile.Undionly, filepath.Join(l.Files, "ipxe", bootfile.Undionly)),
+		layer.copyFile("usr/lib/ipxe/"+ipxe.SNPOnly, filepath.Join(l.Files, "ipxe", ipxe.SNPOnly)),
+		layer.copyFile("usr/lib/ipxe/"+ipxe.Undionly, filepath.Join(l.Files, "ipxe", ipxe.Undionly)),
 		layer.copyFile(authorities, "/"+authorities),
 		layer.addFile("etc/passwd", []byte("provision:x:65532:65532:provision:/var/lib/provision:/usr/sbin/nologin\n")),
 	)

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/talos-provision/provision/internal/system/sudo"
+	"github.com/talos-provision/provision/internal/system"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/api/transport"
 )
@@ -94,7 +94,7 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte, acc
 	if c.token != "" {
 		request.Header.Set("Authorization", "Bearer "+c.token)
 	}
-	if caller := sudo.Caller(); caller != "" && c.endpoint.Socket != "" {
+	if caller := system.SudoCaller(); caller != "" && c.endpoint.Socket != "" {
 		request.Header.Set(api.SudoHeader, caller)
 	}
 	response, err := c.http.Do(request)

@@ -11,7 +11,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/talos-provision/provision/internal/system/platform"
+	"github.com/talos-provision/provision/internal/system"
 )
 
 // IsLoopbackHost accepts addresses and localhost. Any other name can have any address.
@@ -33,7 +33,7 @@ func PeerUID(c *net.UnixConn) (int, error) {
 		uid     int
 		errPeer error
 	)
-	err = raw.Control(func(fd uintptr) { uid, errPeer = platform.PeerUID(int(fd)) })
+	err = raw.Control(func(fd uintptr) { uid, errPeer = system.PeerUID(int(fd)) })
 	if err != nil || errPeer != nil {
 		return 0, fmt.Errorf("identify the socket peer: %w", errors.Join(err, errPeer))
 	}

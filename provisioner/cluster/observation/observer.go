@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/internal/memo/dialonce"
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
@@ -92,7 +92,7 @@ const parallel = 256
 // a serial on two boards identifies neither of them (I1). It fails only if ctx ends or the state cannot
 // be read.
 func (o *Observer) Observe(ctx context.Context, targets ...Target) ([]*Machine, error) {
-	ctx = dialonce.Remember(ctx)
+	ctx = memo.RememberDials(ctx)
 	observed := make([]*Machine, len(targets))
 	seen := make([][]sighting, len(targets))
 	err := each(ctx, targets, func(i int, t Target) (err error) {

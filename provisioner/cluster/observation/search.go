@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/internal/memo/dialonce"
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -58,7 +58,7 @@ func (o *Observer) ask(ctx context.Context, n inventory.Node, seen []sighting, h
 func (o *Observer) inspect(ctx context.Context, admin Admin, host string) talos.Running {
 	running := admin.Inspect(ctx, host)
 	for try := 0; try < o.Retries && running.Unanswered() && ctx.Err() == nil; try++ {
-		dialonce.Forget(ctx, host)
+		memo.ForgetDials(ctx, host)
 		running = admin.Inspect(ctx, host)
 	}
 	return running

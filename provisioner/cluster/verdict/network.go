@@ -5,26 +5,26 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 // Network is what is wrong with the pods of the CNI, of kube-proxy and of cluster DNS. The gates of a rollout do not survey it,
 // because a config, a reboot or an upgrade may each be the cure (I24).
 type Network struct {
-	Faults []*systempods.Fault
+	Faults []*workloads.PodFault
 	Err    error
 }
 
 // NetworkAPI is the part of the Kubernetes API that reports about these pods.
 type NetworkAPI interface {
-	FindNetworkFaults(ctx context.Context, onNodes map[string]bool) ([]*systempods.Fault, error)
+	FindNetworkFaults(ctx context.Context, onNodes map[string]bool) ([]*workloads.PodFault, error)
 }
 
 // mostLogs limits the logs of one survey. The pods of a DaemonSet mostly fail for one reason.
 const mostLogs = 5
 
 // SurveyNetwork looks at the pods of the nodes that answer. The control plane redacts their errors.
-func (o Observation) SurveyNetwork(ctx context.Context, api NetworkAPI, talos systempods.Redactor, controlPlane string) Network {
+func (o Observation) SurveyNetwork(ctx context.Context, api NetworkAPI, talos workloads.Redactor, controlPlane string) Network {
 	answering := map[string]bool{}
 	for _, n := range o.Nodes {
 		if n.answers() && n.Object != nil {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -43,7 +43,7 @@ func (o *Observation) member(name string, change func(*EtcdStatus)) {
 func (o *Observation) fail(f talos.Failure) { o.Nodes[3].Talos.Failures = []talos.Failure{f} }
 
 func (o *Observation) crashCNI() *Node {
-	o.Network.Faults = []*systempods.Fault{{Pod: "cni", Node: "n3"}}
+	o.Network.Faults = []*workloads.PodFault{{Pod: "cni", Node: "n3"}}
 	return &o.Nodes[3]
 }
 

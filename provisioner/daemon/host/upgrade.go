@@ -10,7 +10,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -59,7 +59,7 @@ func (h *Host) AskedValues(g source.Generation, n inventory.Node, values []strin
 }
 
 // guards returns what protects the working nodes of a generation from a reinstallation.
-func (h *Host) guards(g source.Generation) reinstall.Source {
+func (h *Host) guards(g source.Generation) guard.ReinstallSource {
 	return cluster.ReinstallGuards(func(name string) cluster.Options {
 		return h.clusterOptions(api.UpgradeRequest{Cluster: name}, g, nil, nil)
 	})

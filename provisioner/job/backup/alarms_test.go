@@ -11,7 +11,6 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/job/live"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -66,7 +65,7 @@ func TestTheNameOfASnapshotHasItsAlarm(t *testing.T) {
 
 // alarmList is an etcd that lists alarms. Without any, the list cannot be read.
 type alarmList struct {
-	clients.Talos
+	live.Talos
 	alarms []talos.Alarm
 }
 
@@ -99,8 +98,8 @@ func TestACorruptMemberIsNoSourceAndAnyOtherAlarmMarksTheSnapshot(t *testing.T) 
 		"etcd blames no member":     {member(2, "alarm:CORRUPT "), nil, corrupt, nil},
 		"corrupt without a quorum":  {member(0, "etcdserver: no leader", "memberID:1 alarm:CORRUPT "), nil, "", errCorrupt},
 	} {
-		e := Etcd{Cluster: &live.Cluster{Clients: clients.Set{
-			Talos: func(inventory.Node, func(identity.Facts) error) clients.Talos { return alarmList{alarms: tt.listed} },
+		e := Etcd{Cluster: &live.Cluster{Clients: live.Clients{
+			Talos: func(inventory.Node, func(identity.Facts) error) live.Talos { return alarmList{alarms: tt.listed} },
 		}}}
 		if source, err := e.admitMember(t.Context(), inventory.Node{}, tt.status); source.Alarm != tt.alarm || !errors.Is(err, tt.err) {
 			t.Errorf("%s: %+v, %v", name, source, err)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
+	"github.com/talos-provision/provision/provisioner/state/clusters"
 )
 
 // Both are short, because a person waits for the plan.
@@ -93,7 +93,7 @@ func Remedy(cluster string, err error) (remedy, command string) {
 	switch {
 	case err == nil:
 		return "take a snapshot", take
-	case errors.Is(err, restore.ErrUnfinished):
+	case errors.Is(err, clusters.ErrRestoreUnfinished):
 		return "finish the restore", advice.Restore.Of(cluster).String()
 	case errors.Is(err, ErrNoKey):
 		return "set backup.recipients and restart the daemon, then take a snapshot", take

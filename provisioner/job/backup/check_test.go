@@ -18,7 +18,7 @@ import (
 	"filippo.io/age"
 	"golang.org/x/sys/unix"
 
-	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
+	"github.com/talos-provision/provision/provisioner/state/clusters"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -142,7 +142,7 @@ func TestEachFailureOfABackupHasItsCommand(t *testing.T) {
 	for want, err := range map[string]error{
 		"provision cluster backup take prod":                  storageError{syscall.ENOSPC},
 		"provision cluster backup take prod --without-quorum": errors.Join(io.EOF, survivor),
-		"provision cluster restore prod":                      restore.ErrUnfinished,
+		"provision cluster restore prod":                      clusters.ErrRestoreUnfinished,
 	} {
 		if remedy, command := Remedy("prod", err); remedy == "" || command != want {
 			t.Errorf("%v: %q, %q", err, remedy, command)

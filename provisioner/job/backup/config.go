@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/talos-provision/provision/internal/input/setting"
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // Settings are the section backup of provision.yaml.
@@ -46,13 +46,13 @@ func (c *Config) Enabled() bool { return c.IsConfigured() || c.DefaultFolder != 
 func (c *Settings) Check() error {
 	switch {
 	case c.Interval != 0 && c.Interval < time.Second:
-		return setting.Errorf("backup.interval", " is %v: use a duration such as 6h, or 0s to disable the schedule", c.Interval)
+		return input.KeyErrorf("backup.interval", " is %v: use a duration such as 6h, or 0s to disable the schedule", c.Interval)
 	case !c.IsConfigured() && c.Interval == 0:
 		return nil
 	case c.Keep < 1:
-		return setting.Errorf("backup.keep", " is %d: it must be at least 1", c.Keep)
+		return input.KeyErrorf("backup.keep", " is %d: it must be at least 1", c.Keep)
 	case c.Folder != "" && c.S3.configured():
-		return setting.Errorf("backup.folder", " cannot be used together with backup.s3: remove one of them")
+		return input.KeyErrorf("backup.folder", " cannot be used together with backup.s3: remove one of them")
 	}
 	if len(c.Recipients) == 0 {
 		return c.S3.check()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/job/live"
-	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
+	"github.com/talos-provision/provision/provisioner/state/clusters"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos/etcdsnapshot"
 )
@@ -85,7 +85,7 @@ func (e Etcd) TakeBeforeRollout(ctx context.Context) (Saved, error) {
 // saveSnapshot asks one control plane after the other, until a snapshot is complete. admit returns the state of a
 // node's member, or why it must not be the source.
 func (e Etcd) saveSnapshot(ctx context.Context, admit func(inventory.Node) (Source, error)) (Saved, error) {
-	if err := restore.Refuse(e.Cluster.Registry(), e.Cluster.Name); err != nil { // etcd may be empty or half recovered
+	if err := clusters.RefuseDuringRestore(e.Cluster.Registry(), e.Cluster.Name); err != nil { // etcd may be empty or half recovered
 		return Saved{}, err
 	}
 	failures := []error{errors.New("no control plane returned a snapshot")}

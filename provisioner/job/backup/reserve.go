@@ -8,7 +8,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/talos-provision/provision/internal/system/platform"
+	"github.com/talos-provision/provision/internal/system"
 )
 
 const (
@@ -20,7 +20,7 @@ const (
 
 // measureRoom returns how many bytes a folder can take before the reserve. It is negative if that is in use already.
 func measureRoom(dir string) int64 {
-	disk, err := platform.MeasureDisk(dir)
+	disk, err := system.MeasureDisk(dir)
 	if err != nil || disk.Size == 0 { // only a write can tell
 		return math.MaxInt64
 	}

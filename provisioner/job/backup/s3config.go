@@ -14,7 +14,6 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/input/setting"
 	"github.com/talos-provision/provision/internal/secret"
 )
 
@@ -44,16 +43,16 @@ func (c S3) check() error {
 		return nil
 	}
 	if c.Endpoint == "" || c.Bucket == "" {
-		return setting.Errorf("backup.s3", " needs endpoint and bucket")
+		return input.KeyErrorf("backup.s3", " needs endpoint and bucket")
 	}
 	if _, err := c.url(); err != nil {
 		return err
 	}
 	if err := s3utils.CheckValidBucketName(c.Bucket); err != nil {
-		return setting.Errorf("backup.s3.bucket", " is %q: %w; a path in it belongs in backup.s3.prefix", c.Bucket, err)
+		return input.KeyErrorf("backup.s3.bucket", " is %q: %w; a path in it belongs in backup.s3.prefix", c.Bucket, err)
 	}
 	if (c.AccessKeyID == "") != (c.SecretKeyFile == "") {
-		return setting.Errorf("backup.s3", " needs both accessKeyID and secretKeyFile, or neither for the AWS environment variables")
+		return input.KeyErrorf("backup.s3", " needs both accessKeyID and secretKeyFile, or neither for the AWS environment variables")
 	}
 	return nil
 }
@@ -62,7 +61,7 @@ func (c S3) check() error {
 func (c S3) url() (*url.URL, error) {
 	u, err := url.Parse(strings.TrimSuffix(c.Endpoint, "/"))
 	if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || u.User != nil || u.Path+u.RawQuery+u.Fragment != "" {
-		return nil, setting.Errorf("backup.s3.endpoint", " must be https://HOST[:PORT] or http://HOST[:PORT], without credentials or a path")
+		return nil, input.KeyErrorf("backup.s3.endpoint", " must be https://HOST[:PORT] or http://HOST[:PORT], without credentials or a path")
 	}
 	return u, nil
 }

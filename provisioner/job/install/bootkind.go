@@ -7,7 +7,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/pxe/assets"
-	"github.com/talos-provision/provision/pxe/ipxe/bootfile"
+	"github.com/talos-provision/provision/pxe/ipxe"
 )
 
 // bootKind returns how a node boots from the network once. The inventory has checked the value.
@@ -24,7 +24,7 @@ func bootKind(n inventory.Node) bmc.BootKind {
 }
 
 // binaries are the iPXE files for UEFI HTTP boot, by architecture.
-var binaries = map[string]string{"amd64": bootfile.SNPOnly, "arm64": bootfile.ARM64}
+var binaries = map[string]string{"amd64": ipxe.SNPOnly, "arm64": ipxe.ARM64}
 
 // bootRequest returns what the BMC is asked to boot once.
 func (bs *bmcSession) bootRequest() bmc.BootRequest {

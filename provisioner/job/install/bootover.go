@@ -10,13 +10,12 @@ import (
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
-	"github.com/talos-provision/provision/provisioner/state/machines/boots"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // MayBootOver returns an error if booting a node from the network over its installation would harm
 // its data or cannot work. It contacts no machine.
-func (c *Controller) MayBootOver(n inventory.Node) error { return boots.CheckBootOver(n) }
+func (c *Controller) MayBootOver(n inventory.Node) error { return machines.CheckBootOver(n) }
 
 // BootOver boots an installed node once from the network, over its installation, with the version
 // and schematic of n. It returns when Talos is up with the config from the disk. The boot services

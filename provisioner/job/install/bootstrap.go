@@ -13,11 +13,10 @@ import (
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
-	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
+	"github.com/talos-provision/provision/provisioner/state/clusters"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/talos/machinestatus"
 )
 
 // etcdBootstrap is a control plane's part in the start of a new cluster.
@@ -183,7 +182,7 @@ type etcdCensus struct {
 // census asks every control plane of the inventory, also those that are not part of the run. A
 // silent one may have the cluster's data.
 func (env *environment) census(ctx context.Context, observer *observation.Observer, first inventory.Node) (etcdCensus, error) {
-	if err := restore.Refuse(env.registry(), first.Cluster); err != nil { // all control planes are empty in the middle of one
+	if err := clusters.RefuseDuringRestore(env.registry(), first.Cluster); err != nil { // all control planes are empty in the middle of one
 		return etcdCensus{doubt: err.Error()}, nil //nolint:nilerr // the node waits for its end
 	}
 	var found etcdCensus
@@ -290,8 +289,8 @@ func awaitsKubelet(r talos.Running) bool {
 
 // notWaiting says why the etcd of a control plane neither waits for a bootstrap nor has members.
 func notWaiting(n inventory.Node, r talos.Running) string {
-	for _, condition := range machinestatus.ParseUnmet(r.Unmet) {
-		if condition.Name == machinestatus.Time {
+	for _, condition := range talos.ParseUnmet(r.Unmet) {
+		if condition.Name == talos.ConditionTime {
 			return fmt.Sprintf("etcd on control plane %s is waiting for time sync: %s; "+
 				"name another server in its machine config, or in `ntp` if that config is generated", n.Name, condition.Reason)
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/state/approval"
-	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
+	"github.com/talos-provision/provision/provisioner/state/clusters"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -22,8 +22,8 @@ func (pl *planner) judgeEtcd(ctx context.Context, plan *Plan, observer *observat
 	if plan.steps.afterEtcd = possible; !possible {
 		return nil
 	}
-	if err := restore.Refuse(pl.env.registry(), plan.Cluster); errors.Is(err, restore.ErrUnfinished) {
-		plan.holdForEtcd(held(api.CauseBootstrap, "its cluster has no etcd, and %w", restore.ErrUnfinished), "continue it with "+advice.Restore.Of(plan.Cluster).Inline())
+	if err := clusters.RefuseDuringRestore(pl.env.registry(), plan.Cluster); errors.Is(err, clusters.ErrRestoreUnfinished) {
+		plan.holdForEtcd(held(api.CauseBootstrap, "its cluster has no etcd, and %w", clusters.ErrRestoreUnfinished), "continue it with "+advice.Restore.Of(plan.Cluster).Inline())
 		return nil
 	} else if err != nil {
 		return err

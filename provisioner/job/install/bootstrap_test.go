@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/provisioner/api"
-	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
+	"github.com/talos-provision/provision/provisioner/state/clusters"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -87,14 +87,14 @@ func TestI6AClusterIsNotBootstrappedWhileItsRestoreIsUnfinished(t *testing.T) {
 	s := &site{running: map[string]talos.Running{"10.0.0.1": etcdOf(board1, true), "10.0.0.2": etcdOf(board2, true)}}
 	c, n, other := inLife(t, s, lifecycle.Installed, stepNone)
 	other.record.State, other.record.SeenInMaintenance = string(lifecycle.Installed), true
-	if err := (restore.Record{Run: "r"}).Save(c.env.registry(), n.Cluster); err != nil {
+	if err := (clusters.Restore{Run: "r"}).Save(c.env.registry(), n.Cluster); err != nil {
 		t.Fatal(err)
 	}
 	if err := n.join.etcd.bootstrap(t.Context()); err != nil || len(s.bootstraps) != 0 {
 		t.Fatalf("bootstraps %v (%v), although the empty control planes wait for a snapshot", s.bootstraps, err)
 	}
 	// The approval of the run is older than the restore (I22).
-	if err := errors.Join(restore.End(c.env.registry(), n.Cluster), n.join.etcd.bootstrap(t.Context())); causeOf(err) != api.CauseBootstrap || len(s.bootstraps) != 0 {
+	if err := errors.Join(clusters.EndRestore(c.env.registry(), n.Cluster), n.join.etcd.bootstrap(t.Context())); causeOf(err) != api.CauseBootstrap || len(s.bootstraps) != 0 {
 		t.Errorf("bootstraps %v (%v) after the restore was abandoned", s.bootstraps, err)
 	}
 }

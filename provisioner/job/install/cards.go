@@ -14,7 +14,6 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/machineconfig/nics"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/pxe/httpboot"
@@ -86,7 +85,7 @@ func (cf *configuration) checkCards(ctx context.Context, host string) (config ma
 	}
 	seen := seenNICs{host, n.bootMAC(), links}
 	fit, err := n.env.fitConfig(ctx, n.Node, n.config, seen)
-	if _, lacksEndpoint := errors.AsType[*nics.EndpointError](err); lacksEndpoint {
+	if _, lacksEndpoint := errors.AsType[*machineconfig.EndpointError](err); lacksEndpoint {
 		if err := cf.awaitControlPlaneBoots(ctx); err != nil {
 			return config, nil, err
 		}
@@ -126,7 +125,7 @@ func (s seenNICs) fit(n inventory.Node, config machineconfig.Config) (fit fitted
 // fitConfig returns an error if the node or its cluster's endpoint would be unreachable. A plan and its run both decide by it.
 func (env *environment) fitConfig(ctx context.Context, n inventory.Node, config machineconfig.Config, seen seenNICs) (fittedConfig, error) {
 	fit, err := seen.fit(n, config)
-	lack, lacksEndpoint := errors.AsType[*nics.EndpointError](err)
+	lack, lacksEndpoint := errors.AsType[*machineconfig.EndpointError](err)
 	if !lacksEndpoint || !env.hasOtherEndpointHolder(ctx, n) {
 		return fit, err
 	}

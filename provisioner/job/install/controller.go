@@ -26,8 +26,7 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
-	"github.com/talos-provision/provision/provisioner/safety/guard/vip"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/safety/outlet"
 	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
@@ -70,7 +69,7 @@ type Prober interface {
 // cluster. talos.Admin implements it.
 type Admin interface {
 	observation.Admin
-	vip.Node
+	guard.VIPNode
 
 	DiskUsage(ctx context.Context, host string) ([]talos.DiskUsage, error)
 	Links(ctx context.Context, host string) ([]talos.Link, error)
@@ -125,7 +124,7 @@ type Inventory struct {
 	Access func(n inventory.Node, confirm func(identity.Facts) error) (Admin, error)
 	// Guards returns what protects the working nodes of a cluster. Package host sets it. It is nil in all generations, or
 	// in none. Then nothing delays a reinstallation.
-	Guards reinstall.Source
+	Guards guard.ReinstallSource
 	// Pods reaches the Kubernetes API of a cluster. If it is nil, or returns errors.ErrUnsupported, no node has to start a pod.
 	Pods func(ctx context.Context, cluster string) (Pods, error)
 	// NewestSnapshot returns the location of an etcd backup that may be a cluster's, or "". It may be nil.

@@ -10,7 +10,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
-	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
@@ -32,7 +32,7 @@ type wipeScope struct {
 
 // readClaims returns the guards of the cluster, which are zero if there are none. A machine whose file has moved there has its
 // claims in the cluster that it comes from.
-func (env *environment) readClaims(ctx context.Context, cluster string, observed ...*observation.Machine) reinstall.Guards {
+func (env *environment) readClaims(ctx context.Context, cluster string, observed ...*observation.Machine) guard.Reinstall {
 	g := env.askForClaims(ctx, cluster, observed...)
 
 	for _, m := range observed {
@@ -67,13 +67,13 @@ func (env *environment) findFormerMember(m *observation.Machine) (former *observ
 	return former, true
 }
 
-func (env *environment) askForClaims(ctx context.Context, cluster string, observed ...*observation.Machine) reinstall.Guards {
+func (env *environment) askForClaims(ctx context.Context, cluster string, observed ...*observation.Machine) guard.Reinstall {
 	source := env.current().Guards
 	if source == nil || len(observed) == 0 {
-		return reinstall.Guards{}
+		return guard.Reinstall{}
 	}
 
-	g, err := source(ctx, reinstall.Query{Cluster: cluster})
+	g, err := source(ctx, guard.ReinstallQuery{Cluster: cluster})
 	switch {
 	case err != nil:
 		for _, m := range observed {

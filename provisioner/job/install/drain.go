@@ -13,11 +13,9 @@ import (
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
-	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
-	"github.com/talos-provision/provision/provisioner/state/lifecycle/await"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -40,13 +38,13 @@ func (sg *serviceGuards) owesDrain(m *observation.Machine) bool {
 }
 
 // evictsBarePods reports whether a flag allows that, or the inventory has allowed it at the approval and still does.
-func evictsBarePods(approved approval.Plan, g reinstall.Guards) bool {
+func evictsBarePods(approved approval.Plan, g guard.Reinstall) bool {
 	const risk = approval.EvictBarePods
 	return slices.Contains(approved.Accepted, risk) || slices.Contains(approved.Granted, risk) && slices.Contains(g.Granted, risk)
 }
 
 // survey asks the cluster about the node.
-func (sg *serviceGuards) survey(ctx context.Context, m *observation.Machine) (g reinstall.Guards, cluster reinstall.Cluster, s reinstall.Standing, err error) {
+func (sg *serviceGuards) survey(ctx context.Context, m *observation.Machine) (g guard.Reinstall, cluster guard.Cluster, s guard.Standing, err error) {
 	n := sg.node
 
 	if g, err = n.env.guardsOf(ctx, n.run.Run); err != nil {
@@ -139,7 +137,7 @@ func (sg *serviceGuards) evict(ctx context.Context, object guard.Node, timeout t
 	}
 	// A budget may delay evictions for minutes, and a hold must stop them.
 	machine := n.machine
-	stopped, err := await.Unless(ctx, evict, object.Poll, object.Poll, func(context.Context) bool {
+	stopped, err := lifecycle.AwaitUnless(ctx, evict, object.Poll, object.Poll, func(context.Context) bool {
 		hold, _ := machine.Held(n.env.opts.Store) // the next write reports an error of the state
 		return hold != nil
 	})

@@ -17,7 +17,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
-	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -39,7 +39,7 @@ const (
 	didUncordon deed = "uncordon"
 )
 
-func (g *guardedLab) connect(_ context.Context, bare bool) (reinstall.Cluster, error) {
+func (g *guardedLab) connect(_ context.Context, bare bool) (guard.Cluster, error) {
 	g.set(func() { g.evictsBare = bare })
 	return g, nil
 }
@@ -49,8 +49,8 @@ func (g *guardedLab) podsNow() (p pods) {
 	return p
 }
 
-func (g *guardedLab) Survey(_ context.Context, machines ...*observation.Machine) ([]reinstall.Standing, error) {
-	standings, p := make([]reinstall.Standing, len(machines)), g.podsNow()
+func (g *guardedLab) Survey(_ context.Context, machines ...*observation.Machine) ([]guard.Standing, error) {
+	standings, p := make([]guard.Standing, len(machines)), g.podsNow()
 	for i, m := range machines {
 		switch s := &standings[i]; {
 		case time.Now().Before(p.downUntil):

@@ -13,7 +13,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
-	"github.com/talos-provision/provision/provisioner/state/machines/boots"
+	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -117,7 +117,7 @@ func adviseBootOrder(n *node) string {
 
 // describeBoot returns the boot of a node that runs its new installation, or is about to. i may be nil.
 func describeBoot(n inventory.Node, i *record.Installing, running talos.Running) record.LastBoot {
-	boot := boots.Describe(running, n.Schematic)
+	boot := machines.DescribeBoot(running, n.Schematic)
 	if i == nil {
 		return boot
 	}

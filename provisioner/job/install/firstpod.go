@@ -9,7 +9,7 @@ import (
 	"time"
 
 	health "github.com/talos-provision/provision/provisioner/cluster/verdict"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -20,8 +20,8 @@ import (
 // Pods is the Kubernetes API of a cluster.
 type Pods interface {
 	health.NetworkAPI
-	// RunProbePod returns a *podprobe.Error unless a new pod starts on the node.
-	RunProbePod(ctx context.Context, pod podprobe.Pod) error
+	// RunProbePod returns a *workloads.ProbeError unless a new pod starts on the node.
+	RunProbePod(ctx context.Context, pod workloads.ProbePod) error
 }
 
 const (
@@ -91,7 +91,7 @@ func (jn *join) startPod(ctx context.Context, host string, running talos.Running
 
 	problem := err.Error()
 
-	failed, isOfPod := errors.AsType[*podprobe.Error](err)
+	failed, isOfPod := errors.AsType[*workloads.ProbeError](err)
 	if isOfPod && failed.Message != "" {
 		if redacted, err := n.admin.Redact(ctx, host, failed.Message); err == nil { // otherwise it is left out (I9)
 			problem += ": " + redacted
@@ -134,7 +134,7 @@ func (jn *join) runProbePod(ctx context.Context, host string, running talos.Runn
 		return err
 	}
 
-	pod := podprobe.Pod{Node: running.Kubernetes.Name, Image: image, Timeout: podTimeout, Poll: n.env.opts.PollInterval / podLooks}
+	pod := workloads.ProbePod{Node: running.Kubernetes.Name, Image: image, Timeout: podTimeout, Poll: n.env.opts.PollInterval / podLooks}
 
 	return api.RunProbePod(ctx, pod)
 }

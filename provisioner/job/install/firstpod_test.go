@@ -13,8 +13,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/api"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -83,14 +82,14 @@ func (s *joiningSim) SandboxImage(ctx context.Context, host string) (string, err
 	return s.sim.SandboxImage(ctx, host)
 }
 
-func (s *joiningSim) RunProbePod(ctx context.Context, pod podprobe.Pod) error {
+func (s *joiningSim) RunProbePod(ctx context.Context, pod workloads.ProbePod) error {
 	s.probes.Add(1)
 
 	return errors.Join(s.sim.RunProbePod(ctx, pod), s.podError)
 }
 
-func (*joiningSim) FindNetworkFaults(context.Context, map[string]bool) ([]*systempods.Fault, error) {
-	return []*systempods.Fault{{Pod: "kube-flannel", ReadLog: func(context.Context) string { return noPodCIDR }}}, nil
+func (*joiningSim) FindNetworkFaults(context.Context, map[string]bool) ([]*workloads.PodFault, error) {
+	return []*workloads.PodFault{{Pod: "kube-flannel", ReadLog: func(context.Context) string { return noPodCIDR }}}, nil
 }
 
 func (s *joiningSim) install(r Request) store.Node {
@@ -155,7 +154,7 @@ func TestI21ANodeIsNotReadyUntilItHasStartedAPod(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newJoiningSim(t)
-		s.podError = &podprobe.Error{Problem: "the kubelet has not started the probe pod", Message: noSubnet}
+		s.podError = &workloads.ProbeError{Problem: "the kubelet has not started the probe pod", Message: noSubnet}
 
 		wantNeverReady(t, s.install(Request{}), noSubnet, noPodCIDR)
 
@@ -182,8 +181,10 @@ func TestI21ANodeIsReadyAtOnceUnlessItsOwnPodFails(t *testing.T) {
 		"upgrade.noProbePod": {prepare: func(s *joiningSim, _ *Request) { s.connectError = errors.ErrUnsupported }},
 		"no kubeconfig":      {prepare: func(s *joiningSim, _ *Request) { s.connectError = errSilent }, unverified: true},
 		"no API or admission": {
-			prepare: func(s *joiningSim, _ *Request) { s.podError = &podprobe.Error{Problem: "refused", NotCreated: true} },
-			probes:  true, unverified: true,
+			prepare: func(s *joiningSim, _ *Request) {
+				s.podError = &workloads.ProbeError{Problem: "refused", NotCreated: true}
+			},
+			probes: true, unverified: true,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
-	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/machines"
@@ -84,14 +83,14 @@ func (pl *planner) wouldApprove(plan Plan, known *machines.Known) (approval.Plan
 }
 
 // survey returns the standing of each node that would be drained, by its name.
-func (p *Plan) survey(ctx context.Context, g reinstall.Guards, approved approval.Plan, working []*PlanNode) (map[string]reinstall.Standing, error) {
+func (p *Plan) survey(ctx context.Context, g guard.Reinstall, approved approval.Plan, working []*PlanNode) (map[string]guard.Standing, error) {
 	var asked []*observation.Machine
 	for _, n := range working {
 		if mayRunPods(n.configured) && !slices.Contains(approved.Accepted, approval.NoDrain) {
 			asked = append(asked, n.configured)
 		}
 	}
-	byName := map[string]reinstall.Standing{}
+	byName := map[string]guard.Standing{}
 	if asked == nil {
 		return byName, nil
 	}
@@ -109,13 +108,13 @@ func (p *Plan) survey(ctx context.Context, g reinstall.Guards, approved approval
 }
 
 // noteDowntime gives the notes about all nodes to the first one, so that the plan has them once.
-func noteDowntime(ctx context.Context, cluster reinstall.Cluster, standings []reinstall.Standing) {
+func noteDowntime(ctx context.Context, cluster guard.Cluster, standings []guard.Standing) {
 	for _, text := range guard.DescribeDowntime(ctx, cluster, listDrainedNodes(standings)) {
 		standings[0].Findings = append(standings[0].Findings, finding.Find(finding.CodeDowntime, "", "%s", text))
 	}
 }
 
-func listDrainedNodes(standings []reinstall.Standing) (drained []string) {
+func listDrainedNodes(standings []guard.Standing) (drained []string) {
 	for _, s := range standings {
 		if s.Node != "" {
 			drained = append(drained, s.Node)
@@ -126,7 +125,7 @@ func listDrainedNodes(standings []reinstall.Standing) (drained []string) {
 }
 
 // noteStorage holds every node that would be drained while data is degraded, unless the request accepts that.
-func (p *Plan) noteStorage(ctx context.Context, storage guard.Storage, accepted map[string]int, standings []reinstall.Standing) {
+func (p *Plan) noteStorage(ctx context.Context, storage guard.Storage, accepted map[string]int, standings []guard.Standing) {
 	drained := listDrainedNodes(standings)
 	if len(drained) == 0 {
 		return
@@ -149,7 +148,7 @@ func (p *Plan) noteStorage(ctx context.Context, storage guard.Storage, accepted 
 	}
 }
 
-func describeGuards(g reinstall.Guards, v verdict, node string) string {
+func describeGuards(g guard.Reinstall, v verdict, node string) string {
 	clauses := slices.Clone(v.passed)
 	switch {
 	case v.Closed != "":
@@ -163,7 +162,7 @@ func describeGuards(g reinstall.Guards, v verdict, node string) string {
 	return strings.Join(append(clauses, "maxUnavailable is "+g.MaxUnavailable.String()), "; ")
 }
 
-func (p Plan) describeDrain(g reinstall.Guards, approved approval.Plan, n PlanNode, s reinstall.Standing) string {
+func (p Plan) describeDrain(g guard.Reinstall, approved approval.Plan, n PlanNode, s guard.Standing) string {
 	switch {
 	case s.Node != "" && evictsBarePods(approved, g):
 		return fmt.Sprintf("%s is cordoned and drained first, also of pods without a controller, and uncordoned afterwards", s.Node)

@@ -15,7 +15,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
-	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
@@ -33,8 +32,8 @@ const checksLast = time.Minute
 const checkPolls = 5
 
 // guardsOf returns the guards of a run's cluster in the newest inventory. It must have any.
-func (env *environment) guardsOf(ctx context.Context, r store.Run) (reinstall.Guards, error) {
-	g, err := env.current().Guards(ctx, reinstall.Query{Cluster: r.Cluster, Run: r.ID, Reload: !r.Daemon})
+func (env *environment) guardsOf(ctx context.Context, r store.Run) (guard.Reinstall, error) {
+	g, err := env.current().Guards(ctx, guard.ReinstallQuery{Cluster: r.Cluster, Run: r.ID, Reload: !r.Daemon})
 	if err != nil {
 		return g, held(api.CauseGuard, "read the checks and hooks of %s: %w", r.Cluster, err)
 	}
@@ -53,7 +52,7 @@ type verdict struct {
 }
 
 // ask looks at the windows, and runs the checks if any nodes are given.
-func askGuards(ctx context.Context, g reinstall.Guards, nodes ...string) (v verdict) {
+func askGuards(ctx context.Context, g guard.Reinstall, nodes ...string) (v verdict) {
 	if open, opens := g.Windows.At(time.Now()); !open {
 		v.Closed = "no maintenance window is open: the next one opens at " + opens.Format(time.RFC3339)
 	}
@@ -71,7 +70,7 @@ func askGuards(ctx context.Context, g reinstall.Guards, nodes ...string) (v verd
 }
 
 // with adds what the cluster says against taking one node away.
-func (v verdict) with(s reinstall.Standing, patience time.Duration) verdict {
+func (v verdict) with(s guard.Standing, patience time.Duration) verdict {
 	v.obstacles = slices.Clone(v.obstacles)
 	for _, f := range s.Findings {
 		if f.Blocks == finding.ScopeNote {

@@ -17,7 +17,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
-	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
@@ -64,9 +63,9 @@ func (g *guardedLab) set(change func()) {
 
 func (g *guardedLab) start() *Controller {
 	c := g.open()
-	c.env.inventory.Guards = func(context.Context, reinstall.Query) (o reinstall.Guards, err error) {
+	c.env.inventory.Guards = func(context.Context, guard.ReinstallQuery) (o guard.Reinstall, err error) {
 		g.set(func() {
-			o = reinstall.Guards{
+			o = guard.Reinstall{
 				Custom: g, Hooks: g, MaxUnavailable: g.limit, Granted: g.granted, Connect: g.connect,
 				Timeouts: guard.Timeouts{Gate: 10 * time.Minute, Drain: 5 * time.Minute, Call: 15 * time.Second, Poll: 5 * time.Second},
 			}

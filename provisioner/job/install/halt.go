@@ -9,7 +9,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory/commandline"
 	"github.com/talos-provision/provision/provisioner/api"
-	"github.com/talos-provision/provision/provisioner/state/machines/boots"
+	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -32,7 +32,7 @@ func (n *node) mustHalt() bool {
 func (n *node) haltsIfInstalled() bool {
 	canHalt := takesArguments(n.Node) || n.haltingSchematic != ""
 
-	return n.mustHalt() && canHalt || boots.HaltsIfInstalled(n.Node)
+	return n.mustHalt() && canHalt || machines.HaltsIfInstalled(n.Node)
 }
 
 // installArgs returns the command line of a network boot that does not wipe.

@@ -8,7 +8,7 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/api"
-	"github.com/talos-provision/provision/provisioner/talos/machinestatus"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 const (
@@ -63,7 +63,7 @@ func adviseFailedInstaller(n inventory.Node) string {
 
 // adviseStuckInstaller is for a node that responds from memory. Talos retries a pull only for a while.
 func adviseStuckInstaller(n inventory.Node, logged string) string {
-	if machinestatus.LogsAbsentImage(logged) { // no retry helps, and a node that is installing takes no other image
+	if talos.LogsAbsentImage(logged) { // no retry helps, and a node that is installing takes no other image
 		return fmt.Sprintf("the registry does not have the installer image that the node was given: "+
 			"correct talosVersion, the schematic or machine.install.image if that is not done yet; then start over with `%s`",
 			reinstallCommand(n, Request{}))

@@ -11,7 +11,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/api"
-	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/safety/outlet"
 	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -35,7 +35,7 @@ type lab struct {
 	onEvent  func(store.Event)
 	onRecord func(write func() error, r store.Node) error
 	// guards returns those for the controller of an epoch. It may be nil.
-	guards func(state *store.Store, epoch int) reinstall.Source
+	guards func(state *store.Store, epoch int) guard.ReinstallSource
 	// outlets returns the power drivers for the controller of an epoch. It may be nil.
 	outlets func(epoch int) *outlet.Set
 

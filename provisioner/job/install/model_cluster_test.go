@@ -14,7 +14,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
-	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -32,7 +32,7 @@ func TestModelI1ToI16HoldInRandomHistories(t *testing.T) {
 			return remove(ctx, optionsOf(job, absent), job)
 		}
 		return upgradeCluster(ctx, optionsOf(job, absent), job)
-	}, func(settings install.GuardSettings) reinstall.Source {
+	}, func(settings install.GuardSettings) guard.ReinstallSource {
 		return cluster.ReinstallGuards(func(name string) cluster.Options {
 			job, windows, maxUnavailable := settings(name)
 			o := optionsOf(job, absent)

@@ -13,7 +13,6 @@ import (
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
-	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -57,12 +56,12 @@ func (m *model) newGuards() *guardTruth {
 }
 
 // guardsWith connects the product's guards to the world.
-func (m *model) guardsWith(product func(GuardSettings) reinstall.Source) func(*store.Store, int) reinstall.Source {
+func (m *model) guardsWith(product func(GuardSettings) guard.ReinstallSource) func(*store.Store, int) guard.ReinstallSource {
 	closed, err := onlyInJune()
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	return func(state *store.Store, epoch int) reinstall.Source {
+	return func(state *store.Store, epoch int) guard.ReinstallSource {
 		nodes := m.nodes
 		return product(func(name string) (ClusterJob, maintenance.Windows, int) {
 			set := m.clients(name, epoch)

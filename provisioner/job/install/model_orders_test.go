@@ -12,7 +12,7 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
+	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/state/machines"
@@ -283,7 +283,7 @@ type ClusterJob struct {
 
 	Nodes             []inventory.Node
 	State             *store.Store
-	Clients           clients.Set
+	Clients           live.Clients
 	Controller        *Controller
 	MinRebootInterval time.Duration
 	// Planned is called between the plan and its execution.
@@ -319,11 +319,11 @@ func (m *model) startJob(o *order, job ClusterJob) {
 }
 
 // clients returns the world as the clients of an upgrade or a removal.
-func (l *lab) clients(cluster string, epoch int) clients.Set {
+func (l *lab) clients(cluster string, epoch int) live.Clients {
 	dial := l.w.dialer(epoch)
-	return clients.Set{
+	return live.Clients{
 		Dial: func(ctx context.Context, n inventory.Node) (power.Client, error) { return dial(ctx, n) },
-		Talos: func(n inventory.Node, confirm func(identity.Facts) error) clients.Talos {
+		Talos: func(n inventory.Node, confirm func(identity.Facts) error) live.Talos {
 			return worldAdmin{w: l.w, node: n, epoch: epoch, confirm: confirm}
 		},
 		Observer: func() *observation.Observer {

@@ -20,7 +20,7 @@ import (
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/api"
-	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -34,7 +34,7 @@ const modelSeeds = 180
 const raceSeeds = 40
 
 // PlayModel plays the random histories. doJob carries out an upgrade or a removal, and guards are those of the product.
-func PlayModel(t *testing.T, doJob func(context.Context, ClusterJob) error, guards func(GuardSettings) reinstall.Source) {
+func PlayModel(t *testing.T, doJob func(context.Context, ClusterJob) error, guards func(GuardSettings) guard.ReinstallSource) {
 	t.Helper()
 	required := []string{
 		"a wipe", "a finished reinstallation", "a reset", "a member leaves etcd", "a reboot", "a restore", "a loss that was shown", "another install disk", "a script without a BMC", excuseTrial, countGuarded, countDrained,

@@ -15,7 +15,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
-	"github.com/talos-provision/provision/provisioner/state/machines/boots"
+	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -221,7 +221,7 @@ func (od *ownDisk) judgeInstallation(ctx context.Context) (transition, error) {
 	n.run.trial.fail(n, found) // the machines that looked the same are not empty either
 	n.rememberAddress(m.Host, m.Running.Version)
 	n.amend(func(r *store.Node) { r.TalosFacts = m.Running.Facts })
-	n.boot = boots.Describe(m.Running, nil)
+	n.boot = machines.DescribeBoot(m.Running, nil)
 	n.boot.ByFirmware = true
 
 	if n.TalosVersion != "" && m.Running.Version != n.TalosVersion {

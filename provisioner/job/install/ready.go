@@ -15,7 +15,6 @@ import (
 	health "github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/talos/machinestatus"
 )
 
 // join is the phase in which an installed node becomes a working member of its cluster.
@@ -204,8 +203,8 @@ func notReady(r talos.Running) string {
 func (jn *join) awaitsNetwork(r talos.Running) bool {
 	n := jn.node
 
-	unmet := machinestatus.ParseUnmet(r.Unmet)
-	others := slices.ContainsFunc(unmet, func(c machinestatus.Condition) bool { return c.Name != machinestatus.NodeReady })
+	unmet := talos.ParseUnmet(r.Unmet)
+	others := slices.ContainsFunc(unmet, func(c talos.Condition) bool { return c.Name != talos.ConditionNodeReady })
 	return stageInstalled[r.Stage] && r.Kubernetes.Registered && !r.Kubernetes.Ready && !others && !n.run.steps.bringCNI() && !n.env.bringsNetwork(n.Cluster)
 }
 

@@ -12,8 +12,7 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/pxe/dhcp"
 	"github.com/talos-provision/provision/pxe/httpboot"
@@ -194,8 +193,10 @@ func (s *sim) Inspect(ctx context.Context, host string) talos.Running {
 
 func (*sim) SandboxImage(context.Context, string) (string, error) { return "pause", nil }
 
-func (*sim) RunProbePod(ctx context.Context, _ podprobe.Pod) error { return clock.Sleep(ctx, simPod) }
+func (*sim) RunProbePod(ctx context.Context, _ workloads.ProbePod) error {
+	return clock.Sleep(ctx, simPod)
+}
 
-func (*sim) FindNetworkFaults(context.Context, map[string]bool) ([]*systempods.Fault, error) {
+func (*sim) FindNetworkFaults(context.Context, map[string]bool) ([]*workloads.PodFault, error) {
 	return nil, nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
-	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 )
 
 // away has the working nodes that a run takes away.
@@ -121,7 +121,7 @@ func (sg *serviceGuards) tryPlace(ctx context.Context) (placed bool, err error) 
 }
 
 // countAtOnce returns how many working nodes may be away together. It only counts the workers for a share.
-func countAtOnce(g reinstall.Guards, observer *observation.Observer, cluster string) int {
+func countAtOnce(g guard.Reinstall, observer *observation.Observer, cluster string) int {
 	if g.MaxUnavailable.Percent > 0 {
 		return g.MaxUnavailable.Of(observer.Workers(cluster))
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
-	"github.com/talos-provision/provision/provisioner/safety/guard/vip"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 )
 
 // vipTimeout limits the wait for a handover, which takes about a second.
@@ -19,13 +19,13 @@ func (pl *planner) vipWarnings(ctx context.Context, m *observation.Machine, leav
 	}
 	switch vips, err := pl.env.adminOf(m.Node).VIPs(ctx, m.Host); {
 	case err != nil:
-		return []string{fmt.Sprintf("it is unknown whether it holds a VIP (%v): %s", err, vip.Pause)}
+		return []string{fmt.Sprintf("it is unknown whether it holds a VIP (%v): %s", err, guard.VIPPause)}
 	case len(vips) == 0:
 		return nil
 	case leavesEtcd:
 		return []string{"if it holds the VIP, a restart of its kubelet first moves the VIP to another control plane"}
 	}
-	return []string{"if it holds the VIP, " + vip.Pause}
+	return []string{"if it holds the VIP, " + guard.VIPPause}
 }
 
 // handOverVIP only warns if the VIP stays, because a control plane with a broken kubelet must be reinstallable too.
@@ -36,11 +36,11 @@ func (pc *powerCycle) handOverVIP(ctx context.Context) error {
 	if m.System != observation.Configured || m.Etcd.Member != observation.Yes {
 		return nil
 	}
-	if vips, err := n.admin.VIPs(ctx, m.Host); err == nil && !vip.Held(vips) {
+	if vips, err := n.admin.VIPs(ctx, m.Host); err == nil && !guard.HoldsVIP(vips) {
 		return nil
 	}
-	if err := vip.Move(ctx, n.admin, m.Host, vipTimeout, n.env.opts.PollInterval); err != nil {
-		if err := n.tell(fmt.Sprintf("cannot move the VIP (%v): %s", err, vip.Pause)); err != nil {
+	if err := guard.MoveVIP(ctx, n.admin, m.Host, vipTimeout, n.env.opts.PollInterval); err != nil {
+		if err := n.tell(fmt.Sprintf("cannot move the VIP (%v): %s", err, guard.VIPPause)); err != nil {
 			return err
 		}
 	}

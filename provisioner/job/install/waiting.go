@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/talos/machinestatus"
 )
 
 // repeatInterval is how soon the same obstacle is told again, if a node goes back and forth.
@@ -19,7 +18,7 @@ type waiting struct {
 
 	crashes  []talos.Crash // at its last answer
 	failures []talos.Failure
-	stall    machinestatus.Stall
+	stall    talos.Stall
 	// unregistered means that its kubelet has not reached Kubernetes, which no CNI would change.
 	unregistered bool
 	// nodeNotReady means that it has registered, and Kubernetes does not call it Ready.

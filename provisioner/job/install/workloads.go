@@ -11,7 +11,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
-	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
 )
@@ -62,7 +61,7 @@ func (w workloadGuard) recordBaseline(ctx context.Context, object guard.Node) er
 
 // findShortages names the workloads that an ended reinstallation of another node has left short. A node that has not come
 // back at all only counts for maxUnavailable.
-func (w workloadGuard) findShortages(ctx context.Context, g reinstall.Guards, cluster reinstall.Cluster) ([]finding.Finding, error) {
+func (w workloadGuard) findShortages(ctx context.Context, g guard.Reinstall, cluster guard.Cluster) ([]finding.Finding, error) {
 	api := cluster.Workloads()
 	if api == nil || g.NoWorkloadWait {
 		return nil, nil
@@ -117,7 +116,7 @@ func (w workloadGuard) awaitReturn(ctx context.Context, returnToService func(con
 }
 
 // awaitStorage ends the turn of a node only when the data is as redundant as before, also if no node follows (I27).
-func (w workloadGuard) awaitStorage(ctx context.Context, g reinstall.Guards) error {
+func (w workloadGuard) awaitStorage(ctx context.Context, g guard.Reinstall) error {
 	n := w.n
 	cluster, err := g.Connect(ctx, false)
 	if err != nil {
@@ -144,7 +143,7 @@ func (w workloadGuard) awaitStorage(ctx context.Context, g reinstall.Guards) err
 	return &guard.WorkloadError{Problem: faults, Hint: "wait until the storage has recovered, or repair it"}
 }
 
-func (w workloadGuard) awaitPods(ctx context.Context, g reinstall.Guards, before workloads.Baseline) error {
+func (w workloadGuard) awaitPods(ctx context.Context, g guard.Reinstall, before workloads.Baseline) error {
 	n := w.n
 	var api workloads.API
 	err := guard.Retry(ctx, time.Now().Add(g.Timeouts.Gate), g.Timeouts.Poll, func() error {

@@ -12,7 +12,7 @@ import (
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
+	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/talos/canonical"
 )
@@ -25,7 +25,7 @@ var (
 
 // worldAdmin calls the machines of a world with the talosconfig of one cluster.
 type worldAdmin struct {
-	clients.Talos // it is nil, because no history upgrades Kubernetes or waits for Talos' health check
+	live.Talos // it is nil, because no history upgrades Kubernetes or waits for Talos' health check
 
 	w       *world
 	node    inventory.Node

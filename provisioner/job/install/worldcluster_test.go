@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -153,7 +152,7 @@ func (kubernetes) CheckDrains(context.Context) (all, unevictable map[string][]st
 	return map[string][]string{}, nil, nil
 }
 
-func (kubernetes) RunProbePod(context.Context, podprobe.Pod) error { return nil }
-func (kubernetes) NodeStatus(context.Context, string) (podprobe.NodeStatus, error) {
-	return podprobe.NodeStatus{}, nil
+func (kubernetes) RunProbePod(context.Context, workloads.ProbePod) error { return nil }
+func (kubernetes) NodeStatus(context.Context, string) (workloads.NodeStatus, error) {
+	return workloads.NodeStatus{}, nil
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/install/bootstrap"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
+	"github.com/talos-provision/provision/provisioner/job/live"
 	kube "github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/safety/power"
@@ -174,12 +174,12 @@ func (e *EtcdWorld) Controller(i Inventory, state *store.Store, budgets Budgets,
 }
 
 // Clients returns those of a backup or a restore.
-func (e *EtcdWorld) Clients(folder string) clients.Set {
+func (e *EtcdWorld) Clients(folder string) live.Clients {
 	_, epoch := e.w.controller()
 	dial := e.w.dialer(epoch)
-	return clients.Set{
+	return live.Clients{
 		Dial: func(ctx context.Context, n inventory.Node) (power.Client, error) { return dial(ctx, n) },
-		Talos: func(n inventory.Node, confirm func(identity.Facts) error) clients.Talos {
+		Talos: func(n inventory.Node, confirm func(identity.Facts) error) live.Talos {
 			return e.admin(n, epoch, confirm)
 		},
 		Observer: func() *observation.Observer {

@@ -15,7 +15,6 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/safety/power"
@@ -24,10 +23,10 @@ import (
 
 const probeTimeout = 5 * time.Second
 
-func (c *Cluster) networkClients() clients.Set {
-	return clients.Set{
+func (c *Cluster) networkClients() Clients {
+	return Clients{
 		Dial: func(ctx context.Context, n inventory.Node) (power.Client, error) { return c.Dial(ctx, n) },
-		Talos: func(n inventory.Node, confirm func(identity.Facts) error) clients.Talos {
+		Talos: func(n inventory.Node, confirm func(identity.Facts) error) Talos {
 			access, _ := c.Access(n) // without a talosconfig, each call fails
 			return talos.Admin{Access: access, Timeout: c.CallTimeout, Confirm: confirm}
 		},
@@ -56,7 +55,7 @@ func (c *Cluster) CheckAccess(nodes ...inventory.Node) error {
 
 // Talos returns the client for a node. Before a call changes the node, its machine must prove its identity over the same
 // connection (I5). Without a talosconfig, each call fails.
-func (c *Cluster) Talos(n inventory.Node) clients.Talos {
+func (c *Cluster) Talos(n inventory.Node) Talos {
 	return c.Clients.Talos(n, func(facts identity.Facts) error { return c.ConfirmMachine(n, facts) })
 }
 

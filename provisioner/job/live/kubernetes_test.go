@@ -10,13 +10,12 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // oneAnswers is a cluster in which at most one node is not silent.
 type oneAnswers struct {
-	clients.Talos
+	Talos
 	host  string
 	calls *atomic.Int64
 }
@@ -53,7 +52,7 @@ func TestSilentNodesDelayAKubernetesClientOnlyIfNoControlPlaneAnswers(t *testing
 			}
 			fake := oneAnswers{host: c.answering, calls: &atomic.Int64{}}
 			ctx := t.Context()
-			set := clients.Set{Talos: func(inventory.Node, func(identity.Facts) error) clients.Talos { return fake }}
+			set := Clients{Talos: func(inventory.Node, func(identity.Facts) error) Talos { return fake }}
 			cluster := New(Options{Simulated: &set, Name: "demo", Tree: tree, Access: func(inventory.Node) (*talos.Access, error) { return &talos.Access{}, nil }})
 			began := time.Now()
 			_, err := cluster.KubernetesWithin(ctx, timeout)

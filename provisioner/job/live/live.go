@@ -16,7 +16,6 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/state/clusters"
@@ -47,13 +46,13 @@ type Options struct {
 	Publish func(store.Event)
 	Log     *slog.Logger
 	// Simulated replaces the clients that use the network. It is nil outside tests.
-	Simulated *clients.Set
+	Simulated *Clients
 }
 
 // Cluster is a handle for one piece of work. It is safe for concurrent use.
 type Cluster struct {
 	Options
-	Clients clients.Set
+	Clients Clients
 	// Fleet has the whole inventory, because a machine may turn out to be a node of another cluster.
 	Fleet *observation.Fleet
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
+	"github.com/talos-provision/provision/provisioner/state/clusters"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/record"
 )
@@ -49,7 +49,7 @@ func (r *Restore) save() error {
 
 // discard takes commit back, after every control plane has refused its wipe.
 func (r *Restore) discard() error {
-	if err := restore.Discard(r.cluster.Registry(), r.Request.Cluster); err != nil {
+	if err := clusters.DiscardRestore(r.cluster.Registry(), r.Request.Cluster); err != nil {
 		return err
 	}
 	r.begun = false

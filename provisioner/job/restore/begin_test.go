@@ -12,7 +12,6 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/clusters"
-	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 )
 
@@ -88,7 +87,7 @@ func TestARestoreThatHasWipedOneControlPlaneIsUnfinished(t *testing.T) {
 		s := newSite(t)
 		s.controlPlanes[1].refuses, s.controlPlanes[2].data = "wipe", ""
 		err := s.restore(t.Context(), api.RestoreRequest{AcceptDataLoss: true})
-		record, _ := restore.Load(clusters.Registry{State: s.state}, "prod") // it is empty then
+		record, _ := clusters.LoadRestore(clusters.Registry{State: s.state}, "prod") // it is empty then
 		if want := []string{"cp-1", "cp-3"}; err == nil || !s.suspended || !slices.Equal(record.Emptied(), want) {
 			t.Errorf("%v, suspended %t, empty %q, want %q", err, s.suspended, record.Emptied(), want)
 		}

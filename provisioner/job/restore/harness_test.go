@@ -27,7 +27,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/backup"
 	"github.com/talos-provision/provision/provisioner/job/live"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 	"github.com/talos-provision/provision/provisioner/safety/power"
@@ -192,11 +191,11 @@ func (s *site) newRestore(request api.RestoreRequest) *Restore {
 		request.Identities = api.Identities(s.key)
 	}
 	api := talosAPI{site: s}
-	simulated := &clients.Set{
+	simulated := &live.Clients{
 		Dial: func(_ context.Context, n inventory.Node) (power.Client, error) {
 			return bmcAPI{site: s, host: n.IP}, nil
 		},
-		Talos: func(inventory.Node, func(identity.Facts) error) clients.Talos { return api },
+		Talos: func(inventory.Node, func(identity.Facts) error) live.Talos { return api },
 		Observer: func() *observation.Observer {
 			return &observation.Observer{
 				Probe: api.probe, Admin: func(inventory.Node) observation.Admin { return api },

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/internal/memo/dialonce"
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/backup"
@@ -23,8 +23,9 @@ import (
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/approval"
-	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
+	"github.com/talos-provision/provision/provisioner/state/clusters"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -47,7 +48,7 @@ type Restore struct {
 	cluster *live.Cluster
 	keys    *agekeys.Keyring
 	// record has the flags and the progress. begun is true once this process has stored it.
-	record restore.Record
+	record clusters.Restore
 	begun  bool
 	// continuesRecovery is true if an earlier process has ordered the recovery.
 	continuesRecovery bool
@@ -106,9 +107,9 @@ const (
 
 // Plan verifies the snapshot and observes the control planes. It changes nothing.
 func (r *Restore) Plan(ctx context.Context) (plan api.RestorePlan, err error) {
-	ctx = dialonce.Remember(ctx)
+	ctx = memo.RememberDials(ctx)
 	r.planned, r.keys = false, backup.NewKeyring(r.cluster, string(r.Request.Identities))
-	if r.record, err = restore.Load(r.cluster.Registry(), r.Request.Cluster); err != nil {
+	if r.record, err = clusters.LoadRestore(r.cluster.Registry(), r.Request.Cluster); err != nil {
 		return plan, err
 	}
 	r.mergeFlags()
@@ -152,7 +153,7 @@ func (r *Restore) Plan(ctx context.Context) (plan api.RestorePlan, err error) {
 		}
 		if p.takesPart() {
 			r.record.Approved.Machines = append(r.record.Approved.Machines, approval.Machine{
-				Node: p.Node.Name, ID: p.id(), Changes: []approval.Change{restore.Kind}, Losses: preflight.ForApproval(losses),
+				Node: p.Node.Name, ID: p.id(), Changes: []approval.Change{record.KindRestore}, Losses: preflight.ForApproval(losses),
 			})
 		}
 		plan.ControlPlanes = append(plan.ControlPlanes, shown)
@@ -245,7 +246,7 @@ func (r *Restore) Execute(ctx context.Context) error {
 			return r.failed(ctx, fmt.Errorf("%s: %w", step.what, err))
 		}
 	}
-	if err := restore.End(r.cluster.Registry(), r.cluster.Name); err != nil {
+	if err := clusters.EndRestore(r.cluster.Registry(), r.cluster.Name); err != nil {
 		return err
 	}
 	return r.tell(lifecycle.Ready, "etcd is restored from "+r.record.Snapshot)
@@ -261,7 +262,7 @@ func (r *Restore) failed(ctx context.Context, err error) error {
 		event.Hint = "nothing was changed, and the restore has ended: fix that, and run the same command again"
 	}
 	if alarm, returned := errors.AsType[*alarmError](err); returned { // the record would lock out the remedy
-		if ending := restore.End(r.cluster.Registry(), r.cluster.Name); ending != nil {
+		if ending := clusters.EndRestore(r.cluster.Registry(), r.cluster.Name); ending != nil {
 			err = errors.Join(err, ending)
 		} else {
 			event.Hint = "the restore has ended: " + alarm.remedy()

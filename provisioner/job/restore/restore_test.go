@@ -16,7 +16,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/state/clusters"
-	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -33,7 +32,7 @@ func (s *site) remains(node string) []string {
 }
 
 func (s *site) unfinished() bool {
-	record, err := restore.Load(clusters.Registry{State: s.state}, "prod")
+	record, err := clusters.LoadRestore(clusters.Registry{State: s.state}, "prod")
 	must(s.t, err)
 	return record.Run != ""
 }

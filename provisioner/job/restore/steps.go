@@ -17,8 +17,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/approval"
-	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -157,7 +157,7 @@ func (r *Restore) permit(ctx context.Context, p plane, action preflight.Action, 
 	if refusals != nil {
 		return permit, fmt.Errorf("%s: %w", p.Node.Name, refusals[0])
 	}
-	step := approval.Step{Node: p.Node.Name, ID: p.id(), Changes: []approval.Change{restore.Kind}, Target: r.record.Approved.Target}
+	step := approval.Step{Node: p.Node.Name, ID: p.id(), Changes: []approval.Change{record.KindRestore}, Target: r.record.Approved.Target}
 	if action == preflight.Restore {
 		step.Losses = preflight.ForApproval(preflight.Losses(p.Machine, action))
 	}

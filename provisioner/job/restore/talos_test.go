@@ -9,14 +9,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
+	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // talosAPI is the Talos API of a site. A call that a restore has no reason for panics.
 type talosAPI struct {
-	clients.Talos
+	live.Talos
 	site *site
 }
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/commandline"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
-	"github.com/talos-provision/provision/provisioner/state/machines/boots"
+	"github.com/talos-provision/provision/provisioner/state/machines"
 )
 
 // checkFatalArgs checks that the node can boot what the installer writes, and keeps its data then.
@@ -27,11 +27,11 @@ func checkFatalArgs(_ planner, m Machine, n *PlanNode) []finding.Finding {
 
 // noteNetworkBoot explains why a node gets an installer although it may run the target.
 func noteNetworkBoot(_ planner, m Machine, _ *PlanNode) []finding.Finding {
-	if !boots.RunsFromNetwork(m.Running) {
+	if !machines.RunsFromNetwork(m.Running) {
 		return nil
 	}
 
-	return []finding.Finding{finding.Find(finding.CodeRunsFromNetwork, m.Name, "%s", boots.NotFromDisk)}
+	return []finding.Finding{finding.Find(finding.CodeRunsFromNetwork, m.Name, "%s", machines.NotFromDisk)}
 }
 
 func (n PlanNode) runsFromNetwork() bool {

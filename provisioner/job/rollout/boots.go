@@ -5,7 +5,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
-	"github.com/talos-provision/provision/provisioner/state/machines/boots"
+	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -43,7 +43,7 @@ func (n *node) noteBootBeforeUpgrade(ctx context.Context, seen talos.Running, d 
 	}
 
 	return n.changeBoot(ctx, func(last *record.LastBoot) {
-		now := followBoot(*last, boots.Describe(seen, d.Schematic))
+		now := followBoot(*last, machines.DescribeBoot(seen, d.Schematic))
 		now.ByFirmware = now.ID == last.ID && last.ByFirmware
 		now.FailedImage = last.FindSuspectDefault(seen.Version)
 		*last = now
@@ -64,7 +64,7 @@ func (n *node) noteOwnReboot(ctx context.Context, seen talos.Running) error {
 			return
 		}
 
-		*last = followBoot(*last, boots.Describe(seen, nil))
+		*last = followBoot(*last, machines.DescribeBoot(seen, nil))
 		last.ByFirmware = n.chooseRebootMode() == talos.RebootPowercycle
 	})
 }
@@ -76,7 +76,7 @@ func (n *node) noteUpgradedBoot(ctx context.Context, seen talos.Running) error {
 	}
 
 	return n.changeBoot(ctx, func(last *record.LastBoot) {
-		*last = followBoot(*last, boots.Describe(seen, nil))
+		*last = followBoot(*last, machines.DescribeBoot(seen, nil))
 		last.ByFirmware = n.chooseRebootMode() == talos.RebootPowercycle
 	})
 }

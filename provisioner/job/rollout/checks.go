@@ -8,7 +8,7 @@ import (
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
-	"github.com/talos-provision/provision/provisioner/state/machines/boots"
+	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -66,7 +66,7 @@ func checkPath(p planner, m Machine, n *PlanNode) []finding.Finding {
 		return []finding.Finding{finding.Find(finding.CodePathUnknown, m.Name, "%s to %s: %v", running, p.Target, err)}
 	case stops == nil && m.recovers:
 		stops = []release.Version{p.Target} // another version is its default
-	case stops == nil && boots.RunsFromNetwork(m.Running):
+	case stops == nil && machines.RunsFromNetwork(m.Running):
 		stops = []release.Version{p.Target} // nothing shows that its disk has it
 	case stops == nil && m.Schematic != "" && m.Schematic != m.Running.Schematic:
 		stops = []release.Version{p.Target} // the same version is installed again, with another schematic

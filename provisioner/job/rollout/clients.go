@@ -8,7 +8,6 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -85,10 +84,10 @@ type Kubernetes interface {
 
 	// ProbeKubelet makes the API server call a kubelet, as it does for `kubectl logs`.
 	ProbeKubelet(ctx context.Context, node string) error
-	// RunProbePod returns a *podprobe.Error unless a new pod starts on the node. For one that does, it joins
-	// podprobe.ErrUnreachable, a podprobe.LookupError and podprobe.PathErrors, as far as they apply.
-	RunProbePod(ctx context.Context, probe podprobe.Pod) error
-	NodeStatus(ctx context.Context, node string) (podprobe.NodeStatus, error)
+	// RunProbePod returns a *workloads.ProbeError unless a new pod starts on the node. For one that does, it joins
+	// workloads.ErrProbeUnreachable, a workloads.LookupError and workloads.ProbePathErrors, as far as they apply.
+	RunProbePod(ctx context.Context, probe workloads.ProbePod) error
+	NodeStatus(ctx context.Context, node string) (workloads.NodeStatus, error)
 	// MirrorPods says why each mirror pod of a node is not ready, by the "namespace/name" of its static pod.
 	MirrorPods(ctx context.Context, node string) (map[string]string, error)
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
-	"github.com/talos-provision/provision/provisioner/state/lifecycle/await"
 )
 
 // object returns the Node object of the node.
@@ -59,7 +58,7 @@ func drain(ctx context.Context, n *node) (transition, error) {
 	// A budget may delay evictions for minutes, and a hold or a revert must stop them.
 	var objection error
 	cordoned := *n // the drain changes the record
-	stopped, err := await.Unless(ctx, evict, n.r.o.Timeouts.Poll, n.r.o.Timeouts.Poll, func(ctx context.Context) bool {
+	stopped, err := lifecycle.AwaitUnless(ctx, evict, n.r.o.Timeouts.Poll, n.r.o.Timeouts.Poll, func(ctx context.Context) bool {
 		objection = cordoned.objection(ctx)
 		return errors.As(objection, new(*heldError)) || errors.As(objection, new(refusedError))
 	})

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
@@ -28,7 +28,7 @@ type Drift struct {
 	// ResetsMTU is true if a link must first get its default MTU, because Talos would keep one that the config no longer states.
 	ResetsMTU bool
 	// NodeChange has its labels and taints. MayBreakScheduling is true if a person accepts that they leave workloads without a node.
-	NodeChange         scheduling.Change
+	NodeChange         workloads.MarksChange
 	MayBreakScheduling bool
 	// RestrictsPort reports whether the new firewall keeps a port for some subnets. It may be nil.
 	RestrictsPort func(port int) bool `json:"-"`

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
@@ -97,7 +97,7 @@ func (k configChange) againstManifests(plan Plan) string {
 
 // explainManifestFault completes the failure of a manifest step whose pods keep failing. Neither a retry nor a skip helps them.
 func (n *node) explainManifestFault(ctx context.Context, f *failure) {
-	fault, found := errors.AsType[*systempods.Fault](f.err)
+	fault, found := errors.AsType[*workloads.PodFault](f.err)
 	if !found {
 		return
 	}

@@ -4,14 +4,13 @@ import (
 	"context"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
 // checkScheduling makes a change of labels or taints breaking if it leaves a workload without a node. Running pods stay, so no
 // probe would notice that before the next drain.
 func (k configChange) checkScheduling(ctx context.Context, s Survey) []finding.Finding {
-	changes := map[string]scheduling.Change{}
+	changes := map[string]workloads.MarksChange{}
 
 	for _, m := range s.Machines {
 		if m.Kubernetes != nil && m.Held == "" && !m.Drift.NodeChange.IsEmpty() {
@@ -46,9 +45,9 @@ func (k configChange) checkScheduling(ctx context.Context, s Survey) []finding.F
 }
 
 func (d *Drift) breakScheduling() {
-	d.Breaks = append(d.Breaks, scheduling.Breaking)
+	d.Breaks = append(d.Breaks, workloads.BreaksScheduling)
 
 	if d.MayBreakScheduling {
-		d.Accepted = append(d.Accepted, scheduling.Breaking)
+		d.Accepted = append(d.Accepted, workloads.BreaksScheduling)
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
+	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
@@ -98,12 +98,12 @@ func (r *rack) clusterOptions(o rollout.Options) cluster.Options {
 }
 
 // clients are those through which package cluster reaches the world.
-func (r *rack) clients() *clients.Set {
-	set := &clients.Set{
+func (r *rack) clients() *live.Clients {
+	set := &live.Clients{
 		Dial: func(_ context.Context, n inventory.Node) (power.Client, error) {
 			return rackBMC{w: r.world, node: n}, nil
 		},
-		Talos: func(_ inventory.Node, confirm func(identity.Facts) error) clients.Talos {
+		Talos: func(_ inventory.Node, confirm func(identity.Facts) error) live.Talos {
 			return rackTalos{parts: parts{r.world}, confirm: confirm}
 		},
 		Observer: func() *observation.Observer {

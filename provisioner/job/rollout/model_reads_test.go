@@ -8,8 +8,8 @@ import (
 
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/job/live"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -83,7 +83,7 @@ func (t rackTalos) Configs(_ context.Context, host string) (active, stored []byt
 // embedded more deeply than the methods of the world, which therefore win.
 type (
 	unexpected struct{ nilTalos }
-	nilTalos   struct{ clients.Talos }
+	nilTalos   struct{ live.Talos }
 )
 
 // podStart and leaseInterval are those of a kubelet in the lab.
@@ -107,13 +107,13 @@ func (w *world) Redact(_ context.Context, host, message string) (string, error) 
 	return strings.ReplaceAll(message, "hunter2", "[hidden]"), w.reachable(host)
 }
 
-func (kube) RunProbePod(ctx context.Context, p podprobe.Pod) error {
+func (kube) RunProbePod(ctx context.Context, p workloads.ProbePod) error {
 	if p.DryRun {
 		return nil
 	}
 	return clock.Sleep(ctx, podStart)
 }
 
-func (kube) NodeStatus(context.Context, string) (podprobe.NodeStatus, error) {
-	return podprobe.NodeStatus{LeaseRenewed: time.Now().Truncate(leaseInterval)}, nil
+func (kube) NodeStatus(context.Context, string) (workloads.NodeStatus, error) {
+	return workloads.NodeStatus{LeaseRenewed: time.Now().Truncate(leaseInterval)}, nil
 }

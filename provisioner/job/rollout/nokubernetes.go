@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
 )
 
 // NoKubernetes returns a Kubernetes for an API that is not used or cannot be reached. Its calls fail with the reason. Its
@@ -34,10 +33,12 @@ func (k noKubernetes) MirrorPods(context.Context, string) (map[string]string, er
 	return nil, k.err
 }
 
-func (noKubernetes) Workloads() workloads.API                        { return nil }
-func (noKubernetes) ProbeKubelet(context.Context, string) error      { return errors.ErrUnsupported }
-func (noKubernetes) RunProbePod(context.Context, podprobe.Pod) error { return errors.ErrUnsupported }
+func (noKubernetes) Workloads() workloads.API                   { return nil }
+func (noKubernetes) ProbeKubelet(context.Context, string) error { return errors.ErrUnsupported }
+func (noKubernetes) RunProbePod(context.Context, workloads.ProbePod) error {
+	return errors.ErrUnsupported
+}
 
-func (noKubernetes) NodeStatus(context.Context, string) (podprobe.NodeStatus, error) {
-	return podprobe.NodeStatus{}, errors.ErrUnsupported
+func (noKubernetes) NodeStatus(context.Context, string) (workloads.NodeStatus, error) {
+	return workloads.NodeStatus{}, errors.ErrUnsupported
 }

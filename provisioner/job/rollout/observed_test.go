@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -108,19 +108,19 @@ func (k observedKube) MirrorPods(ctx context.Context, node string) (map[string]s
 	return map[string]string{"default/web": map[bool]string{true: "ImagePullBackOff"}[waits]}, nil
 }
 
-func (k observedKube) RunProbePod(ctx context.Context, p podprobe.Pod) error {
+func (k observedKube) RunProbePod(ctx context.Context, p workloads.ProbePod) error {
 	if k.has("pod", p.Node) {
-		return &podprobe.Error{Problem: "no sandbox", Message: "pull hunter2"}
+		return &workloads.ProbeError{Problem: "no sandbox", Message: "pull hunter2"}
 	}
 	looksUp := p.LookupImage != ""
 	if looksUp && k.has("lookup image", p.Node) {
-		return &podprobe.Error{Problem: "no image"}
+		return &workloads.ProbeError{Problem: "no image"}
 	}
 	var failed error
 	if p.Connect && k.has("traffic", p.Node) {
-		failed = podprobe.ErrUnreachable
+		failed = workloads.ErrProbeUnreachable
 	}
-	for fault, err := range map[string]error{"lookup": podprobe.ErrLookupFailed, "DNS Service": podprobe.ErrNoDNS, "DNS pods": podprobe.ErrDNSNotReady} {
+	for fault, err := range map[string]error{"lookup": workloads.ErrLookupFailed, "DNS Service": workloads.ErrNoDNS, "DNS pods": workloads.ErrDNSNotReady} {
 		if looksUp && k.has(fault, p.Node) {
 			failed = errors.Join(failed, err)
 		}
@@ -128,7 +128,7 @@ func (k observedKube) RunProbePod(ctx context.Context, p podprobe.Pod) error {
 	return errors.Join(failed, k.kube.RunProbePod(ctx, p))
 }
 
-func (k observedKube) NodeStatus(ctx context.Context, node string) (podprobe.NodeStatus, error) {
+func (k observedKube) NodeStatus(ctx context.Context, node string) (workloads.NodeStatus, error) {
 	status, err := k.kube.NodeStatus(ctx, node)
 	k.with(func() { status.BootID = strconv.Itoa(k.box(node).boot) })
 	if k.has("pressure", node) {

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -20,7 +20,7 @@ import (
 // isNetworkFailure reports whether packets of a running probe pod are lost. DNS without a Ready pod is none, because a drain
 // may have evicted that pod.
 func (r probeResult) isNetworkFailure() bool {
-	return errors.Is(r.err, podprobe.ErrUnreachable) || errors.Is(r.err, podprobe.ErrLookupFailed)
+	return errors.Is(r.err, workloads.ErrProbeUnreachable) || errors.Is(r.err, workloads.ErrLookupFailed)
 }
 
 // probeWorkers notes, once, which probes the workers pass whose turns follow the first one. In a large cluster, it only gets to some.

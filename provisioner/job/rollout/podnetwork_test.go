@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 func TestI21AConfigThatBreaksThePodNetworkIsRolledBackWithinItsProbation(t *testing.T) {
 	t.Parallel()
-	for fault, want := range map[string]error{"lookup": podprobe.ErrLookupFailed, "traffic": podprobe.ErrUnreachable} {
+	for fault, want := range map[string]error{"lookup": workloads.ErrLookupFailed, "traffic": workloads.ErrProbeUnreachable} {
 		for _, node := range []string{"w-1", "w-2"} {
 			synctest.Test(t, func(t *testing.T) {
 				x, o := quickChange(t, 2)
@@ -54,7 +54,7 @@ func TestALookupThatSaysNothingAboutTheChangeStopsNoRollout(t *testing.T) {
 			x, o := quickChange(t, 2)
 			x.fails = func(probe string, at moment) bool { return probe == tc.fault && tc.when(at) }
 			_, err := x.run(o)
-			if err != nil || x.said("not verified") != tc.unverified || x.said("cannot "+podprobe.Name) {
+			if err != nil || x.said("not verified") != tc.unverified || x.said("cannot "+workloads.ProbeName) {
 				t.Errorf("%s: the run ended with %v after %+v", name, err, x.events)
 			}
 		})

@@ -9,7 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
@@ -20,7 +20,7 @@ type slowPods struct {
 	ended func()
 }
 
-func (k slowPods) RunProbePod(ctx context.Context, p podprobe.Pod) error {
+func (k slowPods) RunProbePod(ctx context.Context, p workloads.ProbePod) error {
 	err := errors.Join(k.observedKube.RunProbePod(ctx, p), clock.Sleep(ctx, k.takes))
 	k.with(k.ended)
 

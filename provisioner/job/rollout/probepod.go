@@ -11,7 +11,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -21,7 +21,7 @@ import (
 // probeWithPod only connects to the pod of a worker. On a control plane, the result would depend on whether its own API
 // server happens to get the request.
 func (n *node) probeWithPod(ctx context.Context, host string) []probeResult {
-	pod := podprobe.Pod{Connect: n.record.Role == Worker && !n.probes.hasWaived(probeTraffic)}
+	pod := workloads.ProbePod{Connect: n.record.Role == Worker && !n.probes.hasWaived(probeTraffic)}
 	pod.Paths = n.listAPIPaths(host)
 	var lookup error
 	pod.LookupImage, lookup = n.findLookupImage(ctx, host)
@@ -36,45 +36,45 @@ func (n *node) probeWithPod(ctx context.Context, host string) []probeResult {
 	}
 	results := []probeResult{{probePod, nil}}
 	switch {
-	case errors.Is(err, podprobe.ErrUnreachable):
-		results = append(results, probeResult{probeTraffic, podprobe.ErrUnreachable})
+	case errors.Is(err, workloads.ErrProbeUnreachable):
+		results = append(results, probeResult{probeTraffic, workloads.ErrProbeUnreachable})
 	case pod.Connect:
 		results = append(results, probeResult{probeTraffic, nil})
 	}
-	if failed, is := errors.AsType[podprobe.LookupError](err); is {
+	if failed, is := errors.AsType[workloads.LookupError](err); is {
 		lookup = failed
 	}
 	results = append(results, probeResult{probeLookup, lookup})
 
-	hasTriedPaths := lookup == nil || errors.Is(lookup, podprobe.ErrLookupFailed)
+	hasTriedPaths := lookup == nil || errors.Is(lookup, workloads.ErrLookupFailed)
 	if !hasTriedPaths {
 		return results
 	}
 
-	failures, _ := errors.AsType[podprobe.PathErrors](err)
+	failures, _ := errors.AsType[workloads.ProbePathErrors](err)
 	for _, path := range pod.Paths {
 		results = append(results, probeResult{path.Name, failures[path.Name]})
 	}
 
-	return append(results, probeResult{podprobe.FullName, failures[podprobe.FullName]})
+	return append(results, probeResult{workloads.ProbeFullName, failures[workloads.ProbeFullName]})
 }
 
 // listAPIPaths adds a control plane's own API server, because the Service picks any. Only its own pods keep their addresses on
 // the way there, so a firewall may drop just them (siderolabs/talos#8945).
-func (n *node) listAPIPaths(host string) []podprobe.Path {
-	paths := []podprobe.Path{{Name: probeAPI}}
+func (n *node) listAPIPaths(host string) []workloads.ProbePath {
+	paths := []workloads.ProbePath{{Name: probeAPI}}
 	if n.record.Role == ControlPlane {
-		paths = append(paths, podprobe.Path{Name: probeOwnAPI, Host: host, Port: constants.DefaultControlPlanePort})
+		paths = append(paths, workloads.ProbePath{Name: probeOwnAPI, Host: host, Port: constants.DefaultControlPlanePort})
 	}
 
-	return slices.DeleteFunc(paths, func(path podprobe.Path) bool { return n.probes.hasWaived(path.Name) })
+	return slices.DeleteFunc(paths, func(path workloads.ProbePath) bool { return n.probes.hasWaived(path.Name) })
 }
 
 // hasStarted reports whether err is the result of a probe pod that has run.
 func hasStarted(err error) bool {
-	hasFailedInside := errors.As(err, new(podprobe.LookupError)) || errors.As(err, new(podprobe.PathErrors))
+	hasFailedInside := errors.As(err, new(workloads.LookupError)) || errors.As(err, new(workloads.ProbePathErrors))
 
-	return err == nil || errors.Is(err, podprobe.ErrUnreachable) || hasFailedInside
+	return err == nil || errors.Is(err, workloads.ErrProbeUnreachable) || hasFailedInside
 }
 
 // findLookupImage returns the image that the node's kubelet had at the first probe. Every node can pull it, and it is a Debian
@@ -101,7 +101,7 @@ func (n *node) findLookupImage(ctx context.Context, host string) (string, error)
 func (n *node) runsProbePod() bool { return n.probes.object != "" && !n.r.o.NoProbePod }
 
 // startProbePod returns errors.ErrUnsupported if the rollout does without the pod.
-func (n *node) startProbePod(ctx context.Context, host string, pod podprobe.Pod) error {
+func (n *node) startProbePod(ctx context.Context, host string, pod workloads.ProbePod) error {
 	p := n.probes
 	if !n.runsProbePod() {
 		return errors.ErrUnsupported
@@ -127,11 +127,11 @@ func (r *Runner) readSandboxImage(ctx context.Context, host string) (string, err
 	return r.o.Talos.SandboxImage(ctx, host)
 }
 
-func (r *Runner) runProbePod(ctx context.Context, host string, pod podprobe.Pod) error {
+func (r *Runner) runProbePod(ctx context.Context, host string, pod workloads.ProbePod) error {
 	const looksPerPoll = 10 // a pod starts within seconds
 	pod.Poll = r.o.Timeouts.Poll / looksPerPoll
 	err := r.o.Kubernetes.RunProbePod(ctx, pod)
-	if failed, is := errors.AsType[*podprobe.Error](err); is {
+	if failed, is := errors.AsType[*workloads.ProbeError](err); is {
 		return errors.New(failed.Problem + r.quoteRedacted(ctx, host, failed.Message))
 	}
 	return err
@@ -149,7 +149,7 @@ func (r *Runner) planProbePod(ctx context.Context, plan Plan) []finding.Finding 
 	case r.o.NoProbePod:
 		err = errors.New("upgrade.noProbePod is set")
 	default:
-		pod := podprobe.Pod{Node: cmp.Or(first.KubernetesName, "any"), Timeout: r.o.Timeouts.Call, DryRun: true}
+		pod := workloads.ProbePod{Node: cmp.Or(first.KubernetesName, "any"), Timeout: r.o.Timeouts.Call, DryRun: true}
 		if pod.Image, err = r.readSandboxImage(ctx, first.Host); err == nil {
 			err = r.runProbePod(ctx, first.Host, pod)
 		}
@@ -162,9 +162,9 @@ func (r *Runner) planProbePod(ctx context.Context, plan Plan) []finding.Finding 
 	return []finding.Finding{f}
 }
 
-func (n *node) readNodeStatus(ctx context.Context) (podprobe.NodeStatus, error) {
+func (n *node) readNodeStatus(ctx context.Context) (workloads.NodeStatus, error) {
 	if n.probes == nil || n.probes.object == "" {
-		return podprobe.NodeStatus{}, errors.ErrUnsupported
+		return workloads.NodeStatus{}, errors.ErrUnsupported
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
 	defer cancel()
@@ -180,7 +180,7 @@ func (n *node) checkEvictions(ctx context.Context) error {
 }
 
 // findEvictions returns an error if the node is under pressure, or has evicted pods since its change.
-func (n *node) findEvictions(now podprobe.NodeStatus) error {
+func (n *node) findEvictions(now workloads.NodeStatus) error {
 	if len(now.Pressure) > 0 {
 		return fmt.Errorf("its Node has the condition %s, so an eviction threshold is met", strings.Join(now.Pressure, " and "))
 	}

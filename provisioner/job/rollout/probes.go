@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -24,7 +24,7 @@ import (
 // The probes. Their names complete "it can no longer", and are stored in records.
 const (
 	probeResolve   = "resolve names"
-	probePod       = podprobe.Name
+	probePod       = workloads.ProbeName
 	probeTraffic   = "pass traffic to a pod"
 	probeLookup    = "look up a Service"
 	probeKubelet   = "serve its kubelet API"
@@ -55,7 +55,7 @@ type probes struct {
 	object, image string
 	lookupImage   string
 	// before is nil if an earlier process has made the change.
-	before       *podprobe.NodeStatus
+	before       *workloads.NodeStatus
 	failingSince time.Time
 	// lastLoss is the result of the last attempt that the timer has not cut off.
 	lastLoss probeResult
@@ -238,7 +238,7 @@ func (p *probes) judge(result probeResult) probeResult {
 // asLoss returns the zero value unless a result counts against the node. The Service for DNS only goes when somebody removes it.
 func (p *probes) asLoss(result probeResult) probeResult {
 	switch {
-	case result.err == nil, !p.hasPassed(result.name), errors.Is(result.err, errors.ErrUnsupported), errors.Is(result.err, podprobe.ErrNoDNS):
+	case result.err == nil, !p.hasPassed(result.name), errors.Is(result.err, errors.ErrUnsupported), errors.Is(result.err, workloads.ErrNoDNS):
 		return probeResult{}
 	case slices.Contains(p.lostEarlier, result.name):
 		result.err = fmt.Errorf("%w (this began earlier in the rollout, before the node's own change)", result.err)

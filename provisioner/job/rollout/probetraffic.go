@@ -12,7 +12,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
@@ -35,7 +34,7 @@ type peer struct {
 
 // peerPath is a connection from a peer to the node of a turn. A firewall may close one that the cluster does not need.
 type peerPath struct {
-	podprobe.Path
+	workloads.ProbePath
 
 	isNeeded bool
 }
@@ -73,7 +72,7 @@ func (n *node) probeFromPeers(ctx context.Context, host string) []probeResult {
 		paths := n.listPeerPaths(from, host, etcdHost, others)
 		paths = slices.DeleteFunc(paths, func(path peerPath) bool { return !p.isWanted(path.Name) })
 
-		pod := podprobe.Pod{Node: from.name, Image: p.image, LookupImage: image, Timeout: p.timeout, HostNetwork: true}
+		pod := workloads.ProbePod{Node: from.name, Image: p.image, LookupImage: image, Timeout: p.timeout, HostNetwork: true}
 		probing.Go(func() { results[i] = n.r.runPeerPod(ctx, host, pod, paths) })
 	}
 
@@ -130,7 +129,7 @@ func (n *node) listPeers(ctx context.Context) (peers []peer) {
 // listPeerPaths has the kubelet's port for the further addresses of a node, because that listens on all of them.
 func (n *node) listPeerPaths(from peer, host, etcdHost string, others []string) (paths []peerPath) {
 	add := func(where, host string, port int, isNeeded bool) {
-		paths = append(paths, peerPath{podprobe.Path{Name: probePeer + from.name + " " + where, Host: host, Port: port}, isNeeded})
+		paths = append(paths, peerPath{workloads.ProbePath{Name: probePeer + from.name + " " + where, Host: host, Port: port}, isNeeded})
 	}
 
 	add("at its kubelet", host, constants.KubeletPort, from.isControlPlane)
@@ -150,9 +149,9 @@ func (n *node) listPeerPaths(from peer, host, etcdHost string, others []string) 
 	return paths
 }
 
-func (r *Runner) runPeerPod(ctx context.Context, host string, pod podprobe.Pod, paths []peerPath) (results []probeResult) {
+func (r *Runner) runPeerPod(ctx context.Context, host string, pod workloads.ProbePod, paths []peerPath) (results []probeResult) {
 	for _, path := range paths {
-		pod.Paths = append(pod.Paths, path.Path)
+		pod.Paths = append(pod.Paths, path.ProbePath)
 	}
 
 	if len(paths) == 0 {
@@ -161,13 +160,13 @@ func (r *Runner) runPeerPod(ctx context.Context, host string, pod podprobe.Pod, 
 
 	err := r.runProbePod(ctx, host, pod)
 
-	failures, hasRun := errors.AsType[podprobe.PathErrors](err)
+	failures, hasRun := errors.AsType[workloads.ProbePathErrors](err)
 	if err != nil && !hasRun {
 		return nil
 	}
 
 	for _, path := range paths {
-		if failure := failures[path.Name]; path.isNeeded || !errors.Is(failure, podprobe.ErrClosed) {
+		if failure := failures[path.Name]; path.isNeeded || !errors.Is(failure, workloads.ErrClosed) {
 			results = append(results, probeResult{path.Name, failure})
 		}
 	}

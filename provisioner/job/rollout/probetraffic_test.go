@@ -12,8 +12,6 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -24,7 +22,7 @@ type network struct {
 	*database
 
 	// breaks returns the failure of a path. to is the node at its end, or nil.
-	breaks func(from, to *moment, path podprobe.Path) error
+	breaks func(from, to *moment, path workloads.ProbePath) error
 	// amend may change the drift of a node that differs.
 	amend func(*rollout.Drift)
 }
@@ -38,15 +36,15 @@ func newNetwork(t *testing.T) (*network, rollout.Options) {
 		b.k.Labels = map[string]string{constants.LabelNodeRoleControlPlane: ""}
 	}
 
-	n := &network{database: d, breaks: func(_, _ *moment, _ podprobe.Path) error { return nil }, amend: func(*rollout.Drift) {}}
+	n := &network{database: d, breaks: func(_, _ *moment, _ workloads.ProbePath) error { return nil }, amend: func(*rollout.Drift) {}}
 	o.Kubernetes = n
 	o.Configs = networkConfigs{d.x, n}
 
 	return n, o
 }
 
-func (n *network) RunProbePod(ctx context.Context, p podprobe.Pod) error {
-	failures := podprobe.PathErrors{}
+func (n *network) RunProbePod(ctx context.Context, p workloads.ProbePod) error {
+	failures := workloads.ProbePathErrors{}
 
 	n.with(func() {
 		for _, path := range p.Paths {
@@ -97,26 +95,26 @@ func TestI21ANetworkChangeIsTakenBackIfANewConnectionFails(t *testing.T) {
 	t.Parallel()
 
 	for name, tt := range map[string]struct {
-		breaks func(from, to *moment, path podprobe.Path) error
+		breaks func(from, to *moment, path workloads.ProbePath) error
 		// kept is how many nodes have the change in the end.
 		kept int
 	}{
-		"jumbo frames on both ends": {kept: 1, breaks: func(from, to *moment, _ podprobe.Path) error {
-			return failIf(to != nil && from.Name != to.Name && from.changed && to.changed, podprobe.ErrStalled)
+		"jumbo frames on both ends": {kept: 1, breaks: func(from, to *moment, _ workloads.ProbePath) error {
+			return failIf(to != nil && from.Name != to.Name && from.changed && to.changed, workloads.ErrStalled)
 		}},
-		"jumbo frames between control planes": {kept: 4, breaks: func(from, to *moment, path podprobe.Path) error {
-			return failIf(path.Port == constants.EtcdPeerPort && from.changed && to.changed, podprobe.ErrStalled)
+		"jumbo frames between control planes": {kept: 4, breaks: func(from, to *moment, path workloads.ProbePath) error {
+			return failIf(path.Port == constants.EtcdPeerPort && from.changed && to.changed, workloads.ErrStalled)
 		}},
-		"the API is closed to a node's own pods": {kept: 3, breaks: func(from, to *moment, _ podprobe.Path) error {
-			return failIf(to != nil && from.Name == to.Name && to.changed, podprobe.ErrClosed)
+		"the API is closed to a node's own pods": {kept: 3, breaks: func(from, to *moment, _ workloads.ProbePath) error {
+			return failIf(to != nil && from.Name == to.Name && to.changed, workloads.ErrClosed)
 		}},
-		"etcd is closed": {kept: 3, breaks: func(_, to *moment, path podprobe.Path) error {
-			return failIf(path.Port == constants.EtcdPeerPort && to.changed, podprobe.ErrClosed)
+		"etcd is closed": {kept: 3, breaks: func(_, to *moment, path workloads.ProbePath) error {
+			return failIf(path.Port == constants.EtcdPeerPort && to.changed, workloads.ErrClosed)
 		}},
-		"workers are closed to each other": {kept: 6, breaks: func(from, to *moment, _ podprobe.Path) error {
-			return failIf(to != nil && from.role == rollout.Worker && to.role == rollout.Worker && to.changed, podprobe.ErrClosed)
+		"workers are closed to each other": {kept: 6, breaks: func(from, to *moment, _ workloads.ProbePath) error {
+			return failIf(to != nil && from.role == rollout.Worker && to.role == rollout.Worker && to.changed, workloads.ErrClosed)
 		}},
-		"nothing has worked before": {kept: 6, breaks: func(_, _ *moment, _ podprobe.Path) error { return podprobe.ErrStalled }},
+		"nothing has worked before": {kept: 6, breaks: func(_, _ *moment, _ workloads.ProbePath) error { return workloads.ErrStalled }},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n, o := newNetwork(t)
@@ -202,7 +200,7 @@ func TestALabelThatLeavesAWorkloadWithoutANodeNeedsConsent(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			n, o := newNetwork(t)
 			n.amend = func(d *rollout.Drift) {
-				d.NodeChange = scheduling.Change{Before: scheduling.Marks{Labels: map[string]string{"tier": "web"}}}
+				d.NodeChange = workloads.MarksChange{Before: workloads.NodeMarks{Labels: map[string]string{"tier": "web"}}}
 				d.MayBreakScheduling = tt.consents
 			}
 
@@ -346,11 +344,11 @@ func TestI24AProbeThatTheTimerCutsOffDoesNotReplaceTheCauseOfARollback(t *testin
 		o.Timeouts.Call = time.Minute
 
 		// The last attempt gets past the peers, as it does when Talos has just rolled the node back.
-		n.breaks = func(_, to *moment, _ podprobe.Path) error {
-			return failIf(to != nil && to.changed && to.since < 30*time.Second, podprobe.ErrStalled)
+		n.breaks = func(_, to *moment, _ workloads.ProbePath) error {
+			return failIf(to != nil && to.changed && to.since < 30*time.Second, workloads.ErrStalled)
 		}
 
 		_, result, err := applyPlan(n.world, o)
-		n.x.wantUndone(result, err, podprobe.ErrStalled.Error())
+		n.x.wantUndone(result, err, workloads.ErrStalled.Error())
 	})
 }

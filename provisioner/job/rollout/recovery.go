@@ -7,7 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
-	"github.com/talos-provision/provision/provisioner/state/machines/boots"
+	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -62,7 +62,7 @@ func (n *node) requireStillLost(ctx context.Context) error {
 
 	seen := n.r.inspect(ctx, n.record.Host)
 	runsOther := seen.Version != "" && !sameVersion(seen.Version, n.record.Target)
-	runsFromDisk := seen.Cmdline != "" && boots.Describe(seen, nil).Source == record.FromDisk
+	runsFromDisk := seen.Cmdline != "" && machines.DescribeBoot(seen, nil).Source == record.FromDisk
 
 	if isBack := runsOther || (runsFromDisk && n.needsNetBoot()); !seen.Reached || !isBack {
 		return nil

@@ -9,20 +9,19 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // unprobed is a Kubernetes in which a rollout does without its probes.
 type unprobed struct{ rollout.Kubernetes }
 
-func (unprobed) ProbeKubelet(context.Context, string) error      { return errors.ErrUnsupported }
-func (unprobed) RunProbePod(context.Context, podprobe.Pod) error { return errors.ErrUnsupported }
+func (unprobed) ProbeKubelet(context.Context, string) error            { return errors.ErrUnsupported }
+func (unprobed) RunProbePod(context.Context, workloads.ProbePod) error { return errors.ErrUnsupported }
 
 func (unprobed) MirrorPods(context.Context, string) (map[string]string, error) { return nil, nil }
 
-func (unprobed) NodeStatus(context.Context, string) (podprobe.NodeStatus, error) {
-	return podprobe.NodeStatus{}, errors.ErrUnsupported
+func (unprobed) NodeStatus(context.Context, string) (workloads.NodeStatus, error) {
+	return workloads.NodeStatus{}, errors.ErrUnsupported
 }
 
 // startingAPI is a Kubernetes that does not respond until a time.

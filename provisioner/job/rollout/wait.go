@@ -10,7 +10,7 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
-	"github.com/talos-provision/provision/provisioner/state/lifecycle/await"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // quietPolls is the least distance between two events of a wait.
@@ -52,7 +52,7 @@ func (r *Runner) isReverted(ctx context.Context, record Record) bool {
 func (n *node) awaitUnlessReverted(ctx context.Context, wait func(context.Context) error) error {
 	record := n.record
 	n.problem = ""
-	reverted, err := await.Unless(ctx, wait, n.r.o.Timeouts.Verify/10, n.r.o.Timeouts.Poll, func(ctx context.Context) bool { return n.r.isReverted(ctx, record) })
+	reverted, err := lifecycle.AwaitUnless(ctx, wait, n.r.o.Timeouts.Verify/10, n.r.o.Timeouts.Poll, func(ctx context.Context) bool { return n.r.isReverted(ctx, record) })
 	if !reverted {
 		return err
 	}

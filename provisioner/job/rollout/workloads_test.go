@@ -13,7 +13,6 @@ import (
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
@@ -77,7 +76,7 @@ func (d *database) Evict(ctx context.Context, node string, o workloads.Drain) er
 
 func (*database) IsOnlyWorker(context.Context, string) bool { return false }
 
-func (d *database) FindStranded(context.Context, map[string]scheduling.Change) ([]workloads.Ref, error) {
+func (d *database) FindStranded(context.Context, map[string]workloads.MarksChange) ([]workloads.Ref, error) {
 	return d.stranded, nil
 }
 

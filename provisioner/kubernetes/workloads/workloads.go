@@ -10,7 +10,6 @@ import (
 
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory/maintenance"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
 )
 
 // SkipAnnotation with the value "true" on a workload accepts that it has fewer Ready pods.
@@ -28,7 +27,7 @@ type API interface {
 	// FindDowntime reads all pods of the cluster, and names the workloads that suffer when these nodes go down in turn.
 	FindDowntime(ctx context.Context, nodes []string) (Downtime, error)
 	// FindStranded names the workloads that some node matches now, and none after these changes of Nodes.
-	FindStranded(ctx context.Context, changes map[string]scheduling.Change) ([]Ref, error)
+	FindStranded(ctx context.Context, changes map[string]MarksChange) ([]Ref, error)
 	// ListPorts returns the NodePorts and host ports on which a node serves a Ready pod, in their order.
 	ListPorts(ctx context.Context, node string) ([]Port, error)
 	// ConnectToPort opens a TCP connection from this host, and closes it.

@@ -4,14 +4,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/inventory/legacy"
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // SectionOf returns the name of what stays in v1alpha1 if the keys of a kind do, or "" if it has none. listed means that it
-// is one of legacy.Sections. For the others, it is enough that the patches keep their keys.
+// is one of inventory.LegacySections. For the others, it is enough that the patches keep their keys.
 func SectionOf(kind string) (name string, listed bool) {
-	for _, s := range legacy.Sections() {
+	for _, s := range inventory.LegacySections() {
 		if slices.Contains(s.Kinds, kind) {
 			return s.Name, true
 		}
@@ -25,8 +25,8 @@ func SectionOf(kind string) (name string, listed bool) {
 // SectionAt returns the section of a setting in either form, or "" if it has none.
 func SectionAt(kind string, path []string) (name string) {
 	switch key := strings.Join(path, "."); {
-	case canonical.SameSection(kind, "LinkConfig"), kind == canonical.Legacy && Conflict{Key: legacy.Interfaces}.Covers(key):
-		return legacy.Interfaces
+	case canonical.SameSection(kind, "LinkConfig"), kind == canonical.Legacy && Conflict{Key: inventory.LegacyInterfaces}.Covers(key):
+		return inventory.LegacyInterfaces
 	case kind == canonical.Legacy:
 		if rows := findOwners(table(), path); len(rows) > 0 {
 			kind = rows[0].Kind

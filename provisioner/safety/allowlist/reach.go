@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/input/setting"
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/maintenance"
@@ -62,18 +62,18 @@ func (a Allowed) Check() error {
 			for _, f := range fields {
 				paths = append(paths, f.path)
 			}
-			return setting.Errorf(path, " is not a field that needs to be allowed: use one of %s", strings.Join(paths, ", "))
+			return input.KeyErrorf(path, " is not a field that needs to be allowed: use one of %s", strings.Join(paths, ", "))
 		}
 		for n, entry := range a[path] {
 			if fields[i].kind.path && entry != anything && !filepath.IsAbs(entry) && !fields[i].kind.takesDigest(entry) {
-				return setting.Errorf(path, " has %q: use the absolute path of a file or a directory", entry)
+				return input.KeyErrorf(path, " has %q: use the absolute path of a file or a directory", entry)
 			}
 			if fields[i].kind == host && !isHostOrNetwork(entry) {
-				return setting.Errorf(path, " has %q: use a network such as 10.0.9.0/24, an IP address or a host name", entry)
+				return input.KeyErrorf(path, " has %q: use a network such as 10.0.9.0/24, an IP address or a host name", entry)
 			}
 			if fields[i].kind == server && entry != anything && new(maintenance.Address).UnmarshalText([]byte(entry)) != nil {
 				// The entry is not quoted, because it may have a password (I9).
-				return setting.Errorf(path, " has an invalid entry %d: use the check's URL without credentials, such as https://prometheus.example.com", n+1)
+				return input.KeyErrorf(path, " has an invalid entry %d: use the check's URL without credentials, such as https://prometheus.example.com", n+1)
 			}
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/system/program"
+	"github.com/talos-provision/provision/internal/system"
 	"github.com/talos-provision/provision/inventory/maintenance"
 )
 
@@ -29,7 +29,7 @@ func (p hostProgram) check(ctx context.Context, s *Set, nodes []string) error {
 
 // run runs the program for a node, or for the whole upgrade if the name is empty.
 func (p hostProgram) run(ctx context.Context, s *Set, node string) error {
-	command := program.Command(ctx, p)
+	command := system.Command(ctx, p)
 	command.Env = append(os.Environ(), environmentOf(s.Cluster, node)...)
 	var output tail
 	command.Stdout, command.Stderr = &output, &output

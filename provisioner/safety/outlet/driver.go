@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/input/setting"
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // Driver is an entry of powerDrivers. The comments of its fields are the meanings in docs/reference/configuration.md.
@@ -62,10 +62,10 @@ func (all Drivers) Check() error {
 	for i, d := range all {
 		err := d.check()
 		if slices.ContainsFunc(all[:i], func(other Driver) bool { return other.Name == d.Name }) {
-			err = setting.Errorf(".name", " is %q, like that of another driver: rename one", d.Name)
+			err = input.KeyErrorf(".name", " is %q, like that of another driver: rename one", d.Name)
 		}
 		if err != nil {
-			return setting.Below(fmt.Sprintf("powerDrivers[%d]", i), err)
+			return input.BelowKey(fmt.Sprintf("powerDrivers[%d]", i), err)
 		}
 	}
 	return nil
@@ -86,13 +86,13 @@ func (d Driver) commands() []command {
 func (d Driver) check() error {
 	switch {
 	case !word.MatchString(d.Name):
-		return setting.Errorf("", " has the name %q: use letters, digits and hyphens, such as rack-pdu", d.Name)
+		return input.KeyErrorf("", " has the name %q: use letters, digits and hyphens, such as rack-pdu", d.Name)
 	case len(d.On) == 0:
-		return setting.Errorf("", " has no command on: add one, such as on: [wakeonlan, %q]", "{mac}")
+		return input.KeyErrorf("", " has no command on: add one, such as on: [wakeonlan, %q]", "{mac}")
 	case len(d.Off) > 0 && len(d.Status) == 0:
-		return setting.Errorf(".off", " requires status, which shows whose machine an outlet feeds: add it to %s", d.Name)
+		return input.KeyErrorf(".off", " requires status, which shows whose machine an outlet feeds: add it to %s", d.Name)
 	case d.Timeout < 0 || d.OffTime < 0:
-		return setting.Errorf("", " has the timeout %s and the offTime %s: a duration cannot be negative", d.Timeout, d.OffTime)
+		return input.KeyErrorf("", " has the timeout %s and the offTime %s: a duration cannot be negative", d.Timeout, d.OffTime)
 	}
 	patterns := map[string]string{"statusOn": d.StatusOn, "statusOff": d.StatusOff}
 	for name, pattern := range d.Parameters {
@@ -100,7 +100,7 @@ func (d Driver) check() error {
 	}
 	for _, key := range slices.Sorted(maps.Keys(patterns)) {
 		if _, err := regexp.Compile(patterns[key]); err != nil {
-			return setting.Errorf("."+key, " is not a regular expression: %w", err)
+			return input.KeyErrorf("."+key, " is not a regular expression: %w", err)
 		}
 	}
 	return d.checkPlaceholders()
@@ -109,11 +109,11 @@ func (d Driver) check() error {
 func (d Driver) checkPlaceholders() error {
 	for _, c := range d.commands() {
 		if c.argv[0] == "" || placeholder.MatchString(c.argv[0]) {
-			return setting.Errorf("."+c.key, " must begin with a program, which cannot have a parameter")
+			return input.KeyErrorf("."+c.key, " must begin with a program, which cannot have a parameter")
 		}
 		for _, used := range placeholder.FindAllString(strings.Join(c.argv, " "), -1) {
 			if _, declared := d.Parameters[strings.Trim(used, "{}")]; !declared {
-				return setting.Errorf("."+c.key, " uses %s: declare it under parameters", used)
+				return input.KeyErrorf("."+c.key, " uses %s: declare it under parameters", used)
 			}
 		}
 	}
@@ -121,7 +121,7 @@ func (d Driver) checkPlaceholders() error {
 	for _, name := range slices.Sorted(maps.Keys(d.Parameters)) {
 		for _, c := range d.commands() {
 			if c.key != "networkBoot" && !strings.Contains(strings.Join(c.argv, " "), "{"+name+"}") {
-				return setting.Errorf("."+c.key, " does not use {%s}: on, off and status must use every parameter", name)
+				return input.KeyErrorf("."+c.key, " does not use {%s}: on, off and status must use every parameter", name)
 			}
 		}
 	}

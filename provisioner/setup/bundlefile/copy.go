@@ -14,7 +14,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"github.com/talos-provision/provision/internal/system/owner"
+	"github.com/talos-provision/provision/internal/system"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 	"github.com/talos-provision/provision/provisioner/setup/checkout"
 	"github.com/talos-provision/provision/provisioner/setup/fileset"
@@ -134,7 +134,7 @@ func (c *copies) path(name string) string { return filepath.Join(c.dir, name) }
 
 // save writes some copies by their names, and then the index that refers to them.
 func (c *copies) save(contents map[string][]byte) error {
-	owner.Create(c.dir, 0o700)
+	system.CreateOwned(c.dir, 0o700)
 	if err := os.MkdirAll(c.dir, 0o700); err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func (c *copies) save(contents map[string][]byte) error {
 		return err
 	}
 
-	return owner.Restore(c.dir, "*")
+	return system.RestoreOwner(c.dir, "*")
 }
 
 // chooseCopy returns the path for the recovery copy of the bundle's next content.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/talos-provision/provision/pxe/dhcp/dhcpsocket"
+	"github.com/talos-provision/provision/pxe/dhcp"
 )
 
 // ourName is this program's name. It is used to recognise a run that holds a port.
@@ -130,7 +130,7 @@ func openPort(ctx context.Context, p Port, device string) (io.Closer, error) {
 	var config net.ListenConfig
 	switch {
 	case p.isDHCP():
-		return dhcpsocket.Listen(ctx, p.Listen.String(), device)
+		return dhcp.BindPort(ctx, p.Listen.String(), device)
 	case p.Network == "udp":
 		return config.ListenPacket(ctx, "udp4", p.Listen.String())
 	}

@@ -11,10 +11,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/talos-provision/provision/internal/system/platform"
+	"github.com/talos-provision/provision/internal/system"
 	"github.com/talos-provision/provision/pxe"
 	"github.com/talos-provision/provision/pxe/assets"
-	"github.com/talos-provision/provision/pxe/ipxe/bootfile"
+	"github.com/talos-provision/provision/pxe/ipxe"
 )
 
 // Required space, in bytes. Kernel and initramfs of one version need about 150 MB.
@@ -35,8 +35,8 @@ func checkIPXE(_ context.Context, h *host) []Finding {
 	found := []Finding{ok(h.IPXEDir, "the iPXE binaries are present and recent")}
 	// The check of the folder treats this file as optional.
 	if slices.Contains(h.Archs, "arm64") {
-		if bootfile.Find(h.IPXEDir, bootfile.ARM64) == "" {
-			found = append(found, fail(h.IPXEDir, "the inventory has arm64 nodes, and "+bootfile.ARM64+" is missing", hint))
+		if ipxe.Find(h.IPXEDir, ipxe.ARM64) == "" {
+			found = append(found, fail(h.IPXEDir, "the inventory has arm64 nodes, and "+ipxe.ARM64+" is missing", hint))
 		}
 	}
 	return found
@@ -70,7 +70,7 @@ func room(dir string, least, little int64, setting string) Finding {
 		}
 		return f
 	}
-	disk, err := platform.MeasureDisk(existing)
+	disk, err := system.MeasureDisk(existing)
 	if err != nil {
 		return fail(dir, fmt.Sprintf("read the free space: %v", err), "choose another directory with "+setting)
 	}

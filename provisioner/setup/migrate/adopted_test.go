@@ -11,7 +11,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/inventory/legacy"
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -135,7 +135,7 @@ func TestAnAdoptedHostnameWithoutAutoIsMigrated(t *testing.T) {
 
 func TestAnAdoptedClusterThatWasHalfMovedByHandMovesTheRest(t *testing.T) {
 	t.Parallel()
-	for _, section := range legacy.SectionNames()[2:] { // the links and GRUB would change
+	for _, section := range inventory.LegacySectionNames()[2:] { // the links and GRUB would change
 		t.Run(section, func(t *testing.T) {
 			t.Parallel()
 			s := newSite(t, "v1.14", files{defaults: folders + "legacySections: [" + section + "]\n"})

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/inventory/legacy"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machineconfig/patches"
 	"github.com/talos-provision/provision/provisioner/talos/canonical"
@@ -198,7 +197,7 @@ func (a *attempt) migrated(n *node) inventory.Node {
 		next.VersionContract = a.contract
 	}
 	var sections []string
-	for _, s := range legacy.Sections() {
+	for _, s := range inventory.LegacySections() {
 		if a.kept.hasSection(s.Name) {
 			sections = append(sections, s.Name)
 		}
@@ -237,7 +236,7 @@ func (a *attempt) compare(n *node) outcome {
 	}
 	for _, c := range canonical.Diff(o.expected, o.form) {
 		switch {
-		case n.awaitsDisk() && patches.SectionAt(c.Kind, c.Path) == legacy.Install:
+		case n.awaitsDisk() && patches.SectionAt(c.Kind, c.Path) == inventory.LegacyInstall:
 		case n.isMadeUp() && losesAddressHostname(c): // a deletion in a shared layer would also take the hostnames of other new nodes
 		case c.Inherent:
 			o.inherent = append(o.inherent, c.String())

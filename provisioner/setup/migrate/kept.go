@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/inventory/legacy"
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig/patches"
 )
 
@@ -50,15 +50,15 @@ func (k kept) kinds() (kinds []string) {
 
 // leftKeys has the deprecated keys that a migration leaves in place without an obstacle, each with the reason.
 var leftKeys = map[string]string{
-	patches.Files:     "only containerd's customization and overwritten files in /etc have a document",
-	legacy.Interfaces: "Talos runs DHCP on each NIC that it does not mention, and stops that beside any link document",
-	"machine.disks":   "no document partitions and mounts a disk in the same way",
+	patches.Files:              "only containerd's customization and overwritten files in /etc have a document",
+	inventory.LegacyInterfaces: "Talos runs DHCP on each NIC that it does not mention, and stops that beside any link document",
+	"machine.disks":            "no document partitions and mounts a disk in the same way",
 }
 
 // listKept returns the sections that the migrated configs have in v1alpha1.
 func (a *attempt) listKept() []Kept {
 	all := maps.Clone(a.kept)
-	delete(all, legacy.Interfaces) // its obstacles only follow from the reason in leftKeys
+	delete(all, inventory.LegacyInterfaces) // its obstacles only follow from the reason in leftKeys
 	for key, reason := range leftKeys {
 		isLeft := slices.ContainsFunc(a.outcomes, func(o outcome) bool {
 			list := legacyValue(o.config.Data(), key)
@@ -110,7 +110,7 @@ func (a *attempt) explainKept(k Kept) Kept {
 		}
 	}
 	switch k.Setting {
-	case legacy.Interfaces:
+	case inventory.LegacyInterfaces:
 		k.Remedy = a.linksRemedy()
 	case oidcSetting:
 		k.Remedy = a.oidcRemedy()

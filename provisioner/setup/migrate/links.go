@@ -9,7 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/inventory/legacy"
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig/patches"
 	"github.com/talos-provision/provision/provisioner/talos/canonical"
 )
@@ -20,10 +20,10 @@ const maxExamples = 3
 func (a *attempt) linksRemedy() string {
 	const check = "If no other NIC needs DHCP, you can move it in a later commit. `provision config diff` then compares the links on the NICs of each node."
 	steps := []string{check}
-	if a.kept.hasSection(legacy.Interfaces) {
-		steps = append(steps, "For the links of the inventory, remove "+legacy.Interfaces+" from legacySections.")
+	if a.kept.hasSection(inventory.LegacyInterfaces) {
+		steps = append(steps, "For the links of the inventory, remove "+inventory.LegacyInterfaces+" from legacySections.")
 	}
-	files := slices.DeleteFunc(slices.Clone(a.files), func(f *file) bool { return legacyValue(f.Filled, legacy.Interfaces) == nil })
+	files := slices.DeleteFunc(slices.Clone(a.files), func(f *file) bool { return legacyValue(f.Filled, inventory.LegacyInterfaces) == nil })
 	for i, f := range files {
 		if i == maxExamples {
 			steps = append(steps, fmt.Sprintf("Migrate again for the other %d, and move all patches of a node in one commit.", len(files)-i))
@@ -35,7 +35,7 @@ func (a *attempt) linksRemedy() string {
 }
 
 func (a *attempt) linkReplacement(f *file) string {
-	list := nest(strings.Split(legacy.Interfaces, "."), legacyValue(f.Filled, legacy.Interfaces))
+	list := nest(strings.Split(inventory.LegacyInterfaces, "."), legacyValue(f.Filled, inventory.LegacyInterfaces))
 	provider, err := configloader.NewFromBytes([]byte(encode(list)))
 	if err != nil || provider.RawV1Alpha1() == nil {
 		return "In " + f.name() + ", it has to be rewritten by hand."

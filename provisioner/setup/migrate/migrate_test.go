@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/inventory/legacy"
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machineconfig/patches"
 	"github.com/talos-provision/provision/provisioner/setup/migrate"
@@ -96,7 +96,7 @@ func TestASectionThatStaysFollowsKubernetesAndMovesLater(t *testing.T) {
 func TestEverySectionCanStay(t *testing.T) {
 	t.Parallel()
 	want := newSite(t, "v1.14", nil).configs()["k8s/cp1"]
-	for _, section := range legacy.Sections() {
+	for _, section := range inventory.LegacySections() {
 		config := newSite(t, "v1.14", files{defaults: "legacySections: [" + section.Name + "]\n"}).configs()["k8s/cp1"]
 		for _, name := range differences(want, config) {
 			if !slices.ContainsFunc(append(section.Kinds, section.Name), func(own string) bool { return strings.HasPrefix(name, own) }) {

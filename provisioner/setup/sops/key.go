@@ -16,7 +16,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/talos-provision/provision/internal/secret"
-	"github.com/talos-provision/provision/internal/system/owner"
+	"github.com/talos-provision/provision/internal/system"
 	"github.com/talos-provision/provision/provisioner/job/backup/agekeys"
 )
 
@@ -138,12 +138,12 @@ func (r Repository) createKey(file string) (recipient string, err error) {
 	recipient = identity.Recipient().String()
 	text := fmt.Sprintf("# created: %s\n# public key: %s\n%s\n", time.Now().Format(time.RFC3339), recipient, identity)
 	dir := filepath.Dir(file)
-	owner.Create(dir, 0o700)
+	system.CreateOwned(dir, 0o700)
 	if err = os.MkdirAll(dir, 0o700); err == nil {
 		err = create(file, []byte(text))
 	}
 	if err == nil {
-		err = owner.Restore(dir, filepath.Base(file))
+		err = system.RestoreOwner(dir, filepath.Base(file))
 	}
 	if err != nil {
 		return "", fmt.Errorf("create the age key: %w", err)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
-	"github.com/talos-provision/provision/provisioner/state/machines/boots"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -53,5 +52,5 @@ func (f Found) FallbackRemedy() string {
 	if f.Fallback == nil || f.Hold != nil {
 		return ""
 	}
-	return "its last upgrade was never confirmed: " + f.Fallback.Remedy(boots.CheckBootOver(f.node) == nil)
+	return "its last upgrade was never confirmed: " + f.Fallback.Remedy(CheckBootOver(f.node) == nil)
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/memo"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -59,7 +59,7 @@ type Node struct {
 	// Object returns a Node object by its name, or nil if it cannot be read. Only keys of the registration call it.
 	Object func(name string) *machineconfig.NodeObject
 	// Restarted reports whether a restart is known to be done. It may be nil.
-	Restarted func(systempods.Restart) bool
+	Restarted func(workloads.Restart) bool
 	// UnmanagedMTUs returns the MTUs that Talos does not set, by their links. Only the entries of links call it.
 	UnmanagedMTUs func() (map[string]uint32, error)
 }

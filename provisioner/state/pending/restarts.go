@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -14,7 +14,7 @@ const manifestsPath = "manifests"
 
 // AwaitRestarts keeps the keys of the manifests pending after their End. due are all restarts that the cluster needs. One that
 // an earlier key waits for is not blamed on the present ones.
-func (l *Ledger) AwaitRestarts(due []systempods.Restart, controlPlanes ...string) error {
+func (l *Ledger) AwaitRestarts(due []workloads.Restart, controlPlanes ...string) error {
 	all := make([]string, 0, len(due))
 	for _, restart := range due {
 		all = append(all, restart.String())
@@ -51,7 +51,7 @@ func (l *Ledger) AwaitRestarts(due []systempods.Restart, controlPlanes ...string
 
 func (n Node) listRestartCommands(e Entry) (commands []string) {
 	for text := range strings.FieldsSeq(e.Restarts) {
-		restart := systempods.ParseRestart(text)
+		restart := workloads.ParseRestart(text)
 		if n.Restarted == nil || !n.Restarted(restart) {
 			commands = append(commands, restart.Command())
 		}
@@ -60,10 +60,10 @@ func (n Node) listRestartCommands(e Entry) (commands []string) {
 }
 
 // CacheRestarted returns a Node.Restarted that asks once about each restart, because all control planes wait for the same ones.
-func CacheRestarted(ask func(systempods.Restart) bool) func(systempods.Restart) bool {
+func CacheRestarted(ask func(workloads.Restart) bool) func(workloads.Restart) bool {
 	var mu sync.Mutex
-	answers := map[systempods.Restart]bool{}
-	return func(restart systempods.Restart) bool {
+	answers := map[workloads.Restart]bool{}
+	return func(restart workloads.Restart) bool {
 		mu.Lock()
 		defer mu.Unlock()
 		if _, asked := answers[restart]; !asked {

@@ -5,15 +5,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
 func TestI21AManifestIsPendingUntilItsPodsHaveRestarted(t *testing.T) {
 	t.Parallel()
-	flannel := systempods.Restart{Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-flannel", Changed: time.Unix(100, 0)}
+	flannel := workloads.Restart{Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-flannel", Changed: time.Unix(100, 0)}
 	l := newLab(t, "controlplane", "a.b")
-	endStep := func(due ...systempods.Restart) {
+	endStep := func(due ...workloads.Restart) {
 		for range 2 { // as after a kill
 			l.check(l.ledger().AwaitRestarts(due, "first"))
 		}
@@ -31,7 +31,7 @@ func TestI21AManifestIsPendingUntilItsPodsHaveRestarted(t *testing.T) {
 	l.check(l.ledger().Add(l.node, []machineconfig.Key{{Path: "cluster.proxy", Effect: machineconfig.EffectManifests}}, "unrelated"))
 	endStep(flannel)
 	want(inline)
-	l.node.Restarted = func(r systempods.Restart) bool { return r == flannel }
+	l.node.Restarted = func(r workloads.Restart) bool { return r == flannel }
 	want()
 	l.node.Restarted = nil
 	endStep()

@@ -12,8 +12,6 @@ import (
 
 	"go.etcd.io/bbolt"
 	bbolterrors "go.etcd.io/bbolt/errors"
-
-	"github.com/talos-provision/provision/provisioner/state/store/failpoint"
 )
 
 // IsReadOnly reports whether a write has failed because there is no state, or it was opened to be read only.
@@ -149,7 +147,7 @@ func (b *boltDB) view(work func(reader) error) error {
 // update returns when both meta pages have the write. It stores holds, suspensions and the end of every job, while the many
 // steps of a job go through batch, and are spared the second commit.
 func (b *boltDB) update(work func(writer) error) error {
-	defer failpoint.AfterStateWrite()
+	defer AfterStateWrite()
 
 	if err := guard(func() error { return b.db.Update(b.with(work)) }); err != nil {
 		return err
@@ -161,7 +159,7 @@ func (b *boltDB) update(work func(writer) error) error {
 }
 
 func (b *boltDB) batch(work func(writer) error) error {
-	defer failpoint.AfterStateWrite()
+	defer AfterStateWrite()
 	return guard(func() error { return b.db.Batch(b.with(work)) })
 }
 

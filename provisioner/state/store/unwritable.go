@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/talos-provision/provision/internal/system/platform"
+	"github.com/talos-provision/provision/internal/system"
 )
 
 // watchedDB remembers that a commit has failed, as on a full disk. Reads still work then, so nothing else would show it.
@@ -62,7 +62,7 @@ func (s *Store) Writable() error {
 func isDiskFull(file string) bool {
 	const leastFree = 64 << 10
 
-	disk, err := platform.MeasureDisk(file)
+	disk, err := system.MeasureDisk(file)
 
 	return err == nil && disk.Size > 0 && disk.Writable < leastFree
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/diagnosis"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/talos/machinestatus"
 )
 
 type node = diagnosis.Node
@@ -45,9 +44,9 @@ var (
 	inPOST   = reporting(bmcreport.Reading{Stage: bmcreport.InPOST})
 	halted   = reporting(bmcreport.Reading{Stage: bmcreport.InPOST, Faults: []bmcreport.Fault{{Severity: bmcreport.Critical, Part: "DIMM A1"}}})
 	updating = reporting(bmcreport.Reading{Stage: bmcreport.InPOST, Update: "BIOS"})
-	atVolume = stalling(machinestatus.Stall{Volumes: []machinestatus.Volume{{ID: "/dev/sdb-1", StopsBoot: true}}})
-	atClock  = stalling(machinestatus.Stall{Clock: "time is not synced with time.cloudflare.com"})
-	atPull   = stalling(machinestatus.Stall{Pull: machinestatus.Pull{Service: "kubelet", Image: "kubelet:v1", GaveUp: true}})
+	atVolume = stalling(talos.Stall{Volumes: []talos.StalledVolume{{ID: "/dev/sdb-1", StopsBoot: true}}})
+	atClock  = stalling(talos.Stall{Clock: "time is not synced with time.cloudflare.com"})
+	atPull   = stalling(talos.Stall{Pull: talos.StalledPull{Service: "kubelet", Image: "kubelet:v1", GaveUp: true}})
 
 	// states has every value of each fact that decides about a step.
 	states = []node{
@@ -71,7 +70,7 @@ func reporting(r bmcreport.Reading) node {
 	return node{Reach: diagnosis.Silent, Power: diagnosis.On, MachineFacts: api.MachineFacts{Report: &r}}
 }
 
-func stalling(s machinestatus.Stall) node {
+func stalling(s talos.Stall) node {
 	return node{Reach: diagnosis.Unhealthy, Power: diagnosis.On, MachineFacts: api.MachineFacts{Stall: &s}}
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/bmcreport"
 	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/provisioner/talos/machinestatus"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // This file has the causes that a BMC or Talos itself has named.
@@ -23,9 +23,9 @@ func (n Node) report() bmcreport.Reading {
 	return *n.Report
 }
 
-func (n Node) stall() machinestatus.Stall {
+func (n Node) stall() talos.Stall {
 	if n.Stall == nil {
-		return machinestatus.Stall{}
+		return talos.Stall{}
 	}
 
 	return *n.Stall

@@ -17,9 +17,9 @@ import (
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
+	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/pending"
@@ -59,7 +59,7 @@ const roleControlPlane, roleWorker = "controlplane", "worker"
 type Cluster struct {
 	Name     string
 	nodes    []member
-	admin    clients.Talos
+	admin    live.Talos
 	observer *observation.Observer
 	pending  pending.Book
 	accesses *machineconfig.Accesses
@@ -75,7 +75,7 @@ type Cluster struct {
 	objects func() map[string]kubernetes.Node
 	// connection and restarted also ask only once.
 	connection func() *connection
-	restarted  func(systempods.Restart) bool
+	restarted  func(workloads.Restart) bool
 	// seen and verdict are the results of the last Inspect.
 	seen      verdict.Observation
 	verdict   verdict.Verdict
@@ -111,7 +111,7 @@ func (r *Cluster) observe(ctx context.Context) error {
 	}
 	r.nodes = slices.DeleteFunc(r.nodes, func(n member) bool { return n.machine != nil && !n.machine.Member() })
 	r.connection = sync.OnceValue(func() *connection { return r.connect(ctx) })
-	r.restarted = pending.CacheRestarted(func(restart systempods.Restart) bool {
+	r.restarted = pending.CacheRestarted(func(restart workloads.Restart) bool {
 		return r.connection() != nil && r.connection().api.HasRestarted(ctx, restart)
 	})
 	r.objects = sync.OnceValue(func() map[string]kubernetes.Node { return r.listNodes(ctx) })

@@ -10,13 +10,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
+	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // scriptedAdmin is an Admin whose answers are set by a test.
 type scriptedAdmin struct {
-	clients.Talos
+	live.Talos
 	running   map[string]talos.Running
 	health    map[string]error
 	healthAt  []string
@@ -35,7 +35,7 @@ func (a *scriptedAdmin) Health(_ context.Context, host string, request talos.Hea
 	return a.health[host]
 }
 
-func threeNodes(admin clients.Talos) *Cluster {
+func threeNodes(admin live.Talos) *Cluster {
 	node := func(name, ip string, controlPlane bool) member {
 		role := "worker"
 		if controlPlane {

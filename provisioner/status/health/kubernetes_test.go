@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
+	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // componentAdmin has the tag of each host's API server. All kubelets are to run v1.37.1.
 type componentAdmin struct {
-	clients.Talos
+	live.Talos
 	apiServers map[string]string
 }
 

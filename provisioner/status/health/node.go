@@ -6,7 +6,7 @@ import (
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
-	"github.com/talos-provision/provision/provisioner/state/machines/boots"
+	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -65,8 +65,8 @@ func (h *Node) compare(n member, seen talos.Running) {
 		h.drift("another machine has this address: %s", why)
 	}
 	h.differ("Talos", seen.Version, n.TalosVersion)
-	if boots.RunsFromNetwork(seen) {
-		h.drift("%s", boots.NotFromDisk)
+	if machines.RunsFromNetwork(seen) {
+		h.drift("%s", machines.NotFromDisk)
 	}
 	if seen.Schematic != n.SchematicID {
 		h.differ("schematic", ShortSchematic(seen.Schematic), ShortSchematic(n.SchematicID))

@@ -12,9 +12,8 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/clusters"
-	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
-	"github.com/talos-provision/provision/provisioner/state/machines/boots"
+	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/status/diagnosis"
 )
@@ -53,7 +52,7 @@ func (n *node) describeMachine(power reading) api.MachineFacts {
 	}
 	if n.known.Fallback != nil {
 		m.Fallback = n.known.Fallback.Version
-		m.NoNetworkBoot = boots.CheckBootOver(n.Node) != nil
+		m.NoNetworkBoot = machines.CheckBootOver(n.Node) != nil
 	}
 	if n.mayBeWiped() {
 		m.WipedBy = n.record.Run
@@ -182,7 +181,7 @@ func (p *Prober) isRestoreInterrupted(c *cluster) bool {
 		return false
 	}
 
-	unfinished, _ := restore.Load(p.openRegistry(), c.name) // an unreadable record must not hide the outage
+	unfinished, _ := clusters.LoadRestore(p.openRegistry(), c.name) // an unreadable record must not hide the outage
 
 	return unfinished.Run != ""
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/talos/machinestatus"
 )
 
 var (
@@ -112,7 +111,7 @@ func TestTheBMCOfANodeWithAFailedVolumeIsAskedAtOnce(t *testing.T) {
 		s.setBMCs(deadDrive, nil)
 		s.change(1, func(v *talos.Vitals) {
 			v.Ready = false
-			v.Stall = machinestatus.Stall{Volumes: []machinestatus.Volume{{ID: "/dev/vdc-1", StopsBoot: true}}}
+			v.Stall = talos.Stall{Volumes: []talos.StalledVolume{{ID: "/dev/vdc-1", StopsBoot: true}}}
 		})
 
 		s.must(s.prober.SweepOnRequest(s.t.Context(), interval))

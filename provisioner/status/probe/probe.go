@@ -20,7 +20,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -47,7 +47,7 @@ const (
 type Talos interface {
 	verdict.EtcdAPI
 	verdict.CauseAPI
-	systempods.Redactor
+	workloads.Redactor
 	Vitals(ctx context.Context, host string, identified func(identity.Facts) bool) talos.Vitals
 	Kubeconfig(ctx context.Context, host string) ([]byte, error)
 	Members(ctx context.Context, host string) ([]talos.ClusterMember, error)

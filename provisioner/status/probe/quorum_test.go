@@ -8,7 +8,6 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/clusters"
-	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -43,12 +42,12 @@ func TestTheQuorumAndTheHintsFollowTheStateOfEtcd(t *testing.T) {
 		if !s.health["prod/n2"].Machine.ControlPlane {
 			s.t.Error("the silent control plane has lost its role")
 		}
-		s.must(restore.Record{Run: "r1"}.Save(clusters.Registry{State: s.state}, "prod"))
+		s.must(clusters.Restore{Run: "r1"}.Save(clusters.Registry{State: s.state}, "prod"))
 		expect("after an interrupted restore", api.QuorumLost, "n0", "n1", "n2")
 		s.working = map[string]Work{"prod/n0": Active, "prod/n1": Active}
 		expect("while the restore runs", api.QuorumUnknown)
 		s.working = nil
-		s.must(restore.End(clusters.Registry{State: s.state}, "prod"))
+		s.must(clusters.EndRestore(clusters.Registry{State: s.state}, "prod"))
 		expect("after it was abandoned", api.QuorumLost)
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"filippo.io/age"
 	"filippo.io/age/agessh"
 
-	"github.com/talos-provision/provision/internal/input/setting"
+	"github.com/talos-provision/provision/internal/input"
 )
 
 // ParseRecipients parses the native and SSH public keys of a setting. It does not pass on age's errors, because they quote a
@@ -18,13 +18,13 @@ func ParseRecipients(name string, publicKeys []string) ([]age.Recipient, error) 
 	for i, key := range publicKeys {
 		parsed := parseRecipientLines(key)
 		if len(parsed) == 0 {
-			return nil, setting.Errorf(fmt.Sprintf("%s[%d]", name, i), " is not an age public key: use the age1… that `age-keygen -y KEYFILE` prints, or an ssh-ed25519 or ssh-rsa public key; "+
+			return nil, input.KeyErrorf(fmt.Sprintf("%s[%d]", name, i), " is not an age public key: use the age1… that `age-keygen -y KEYFILE` prints, or an ssh-ed25519 or ssh-rsa public key; "+
 				"recipients of plugins are not supported")
 		}
 		all = append(all, parsed...)
 	}
 	if _, err := age.Encrypt(io.Discard, all...); err != nil { // age refuses to mix post-quantum and classic keys
-		return nil, setting.Errorf(name, ": %w", err)
+		return nil, input.KeyErrorf(name, ": %w", err)
 	}
 	return all, nil
 }

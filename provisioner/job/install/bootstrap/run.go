@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/internal/system/program"
+	"github.com/talos-provision/provision/internal/system"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 )
 
@@ -84,7 +84,7 @@ func (s *Step) runProgram(ctx context.Context, t Target) error {
 	if err := os.WriteFile(kubeconfig, t.Kubeconfig, 0o600); err != nil {
 		return fmt.Errorf("write a temporary kubeconfig: %w", err)
 	}
-	command := program.Command(ctx, s.Program)
+	command := system.Command(ctx, s.Program)
 	command.Dir = s.dir()
 	command.Env = append(command.Environ(), "KUBECONFIG="+kubeconfig, "PROVISION_CLUSTER="+t.Name)
 	err = command.Run()

@@ -11,7 +11,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
-	"github.com/talos-provision/provision/provisioner/state/machines/boots"
+	"github.com/talos-provision/provision/provisioner/state/machines"
 )
 
 // nodeBMCs help with a node that did not come back after a reboot.
@@ -31,7 +31,7 @@ func (b nodeBMCs) Examine(ctx context.Context, name string, q bmcreport.Query) (
 func (b nodeBMCs) CanBootOver(name string) bool {
 	n, err := b.u.live.Node(name)
 
-	return err == nil && boots.CheckBootOver(n) == nil
+	return err == nil && machines.CheckBootOver(n) == nil
 }
 
 func (b nodeBMCs) PowerState(ctx context.Context, name string) (string, error) {

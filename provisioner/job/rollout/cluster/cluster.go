@@ -23,7 +23,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/backup"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/job/live"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/components"
 	"github.com/talos-provision/provision/provisioner/job/rotate"
@@ -68,7 +67,7 @@ type Options struct {
 	Publish func(store.Event)
 	Log     *slog.Logger
 	// Simulated replaces the clients that use the network. Only the tests of this module can set it.
-	Simulated *clients.Set
+	Simulated *live.Clients
 
 	standIns []inventory.Node
 }
@@ -92,7 +91,7 @@ type Upgrade struct {
 	ctx   context.Context // ends when the cluster's Lease is lost
 	lost  context.CancelCauseFunc
 	// api is nil unless reachKubernetes has reached it.
-	api clients.Kubernetes
+	api live.Kubernetes
 	// software and target are what will run, and in which version.
 	software rollout.Software
 	target   release.Version

@@ -11,7 +11,7 @@ import (
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/api"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
+	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/components"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
@@ -119,19 +119,19 @@ var (
 )
 
 func (t talosNodes) Components(ctx context.Context, host string) (map[talos.Component]talos.ComponentSpec, error) {
-	return ask(ctx, t, host, clients.Talos.Components)
+	return ask(ctx, t, host, live.Talos.Components)
 }
 
 func (t talosNodes) SetComponent(ctx context.Context, host string, component talos.Component, image string) error {
-	return t.call(host, func(admin clients.Talos) error { return admin.SetComponent(ctx, host, component, image) })
+	return t.call(host, func(admin live.Talos) error { return admin.SetComponent(ctx, host, component, image) })
 }
 
 func (t talosNodes) PullComponent(ctx context.Context, host string, component talos.Component, image string, progress func(string)) error {
-	return t.call(host, func(admin clients.Talos) error { return admin.PullComponent(ctx, host, component, image, progress) })
+	return t.call(host, func(admin live.Talos) error { return admin.PullComponent(ctx, host, component, image, progress) })
 }
 
 func (t talosNodes) Manifests(ctx context.Context, host string) ([]map[string]any, error) {
-	return ask(ctx, t, host, clients.Talos.Manifests)
+	return ask(ctx, t, host, live.Talos.Manifests)
 }
 
 // chooseKubernetes sets the target to the version in the request.

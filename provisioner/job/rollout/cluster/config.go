@@ -3,7 +3,7 @@ package cluster
 import (
 	"time"
 
-	"github.com/talos-provision/provision/internal/input/setting"
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
@@ -81,23 +81,23 @@ func (c *Config) durations() map[string]time.Duration {
 func (c *Config) Check() error {
 	for key, value := range c.durations() {
 		if value <= 0 {
-			return setting.Errorf("upgrade."+key, " is %v: it must be greater than zero", value)
+			return input.KeyErrorf("upgrade."+key, " is %v: it must be greater than zero", value)
 		}
 	}
 	if c.TryTimeout < 0 { // a Config of an older program has none, which means the default
-		return setting.Errorf("upgrade.tryTimeout", " is %v: it must be greater than zero", c.TryTimeout)
+		return input.KeyErrorf("upgrade.tryTimeout", " is %v: it must be greater than zero", c.TryTimeout)
 	}
 	if c.LeaseDuration < 3*c.LeaseRenew {
-		return setting.Errorf("upgrade.leaseDuration", " is %v: it must be at least three times upgrade.leaseRenew (%v)", c.LeaseDuration, c.LeaseRenew)
+		return input.KeyErrorf("upgrade.leaseDuration", " is %v: it must be at least three times upgrade.leaseRenew (%v)", c.LeaseDuration, c.LeaseRenew)
 	}
 	if c.Snapshots != "" && c.KeepSnapshots < 1 {
-		return setting.Errorf("upgrade.keepSnapshots", " is %d: it must be at least 1", c.KeepSnapshots)
+		return input.KeyErrorf("upgrade.keepSnapshots", " is %d: it must be at least 1", c.KeepSnapshots)
 	}
 	if _, err := lifecycle.ParseShare(c.MaxUnavailable); err != nil {
-		return setting.Errorf("upgrade.maxUnavailable", ": %w", err)
+		return input.KeyErrorf("upgrade.maxUnavailable", ": %w", err)
 	}
 	if err := c.Windows.Check(); err != nil {
-		return setting.Below("upgrade.", err)
+		return input.BelowKey("upgrade.", err)
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
+	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
@@ -27,7 +27,7 @@ func TestAConfigThatOverwritesAMissingFileIsRefusedBeforeTheReboot(t *testing.T)
 	for path, want := range map[string]finding.Code{"/etc/hosts": "", "/etc/hots": finding.CodeConfigInvalid, "/root/a": finding.CodeConfigUnknown} {
 		node := oneFile{&twoConfigs{active: []byte("machine: {type: worker}")}}
 		ctx := t.Context()
-		set := clients.Set{Talos: func(inventory.Node, func(identity.Facts) error) clients.Talos { return node }}
+		set := live.Clients{Talos: func(inventory.Node, func(identity.Facts) error) live.Talos { return node }}
 		o := Options{Simulated: &set, Tree: &inventory.Tree{Nodes: []inventory.Node{{Cluster: "prod", Name: "w-1"}}}}
 		o.Request.Cluster = "prod"
 		c := &nodeConfigs{u: newUpgrade(ctx, o), wanted: map[string]func() (machineconfig.Config, error){"w-1": func() (machineconfig.Config, error) {

@@ -13,9 +13,9 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
+	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
@@ -73,7 +73,7 @@ func (u *Upgrade) newConfigs(ctx context.Context) (*nodeConfigs, error) {
 func hasConfig(n inventory.Node) bool { return n.MachineConfig != "" || n.GeneratesConfig() }
 
 // compare returns the client for a node, and how the node differs from the config with the digest.
-func (c *nodeConfigs) compare(ctx context.Context, name, host string) (admin clients.Talos, found drift.Node, digest string, err error) {
+func (c *nodeConfigs) compare(ctx context.Context, name, host string) (admin live.Talos, found drift.Node, digest string, err error) {
 	n, err := c.u.live.Node(name)
 	if err != nil || c.wanted[name] == nil {
 		return nil, found, "", cmp.Or(err, fmt.Errorf("the inventory has no machine config for %s", name))
@@ -100,7 +100,7 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 	d.NotCompared = found.NotCompared
 	d.ResetsMTU = found.MTUReset.Data() != nil
 	d.NodeChange = found.NodeChange
-	d.MayBreakScheduling = len(c.consent.of(name, digest, []string{scheduling.Breaking})) > 0
+	d.MayBreakScheduling = len(c.consent.of(name, digest, []string{workloads.BreaksScheduling})) > 0
 	d.RestrictsPort = found.Whole.RestrictsPort
 	if d.NewHoldings, d.BesidesSecrets = found.Holdings, found.BesidesSecrets; err == nil {
 		d.Holdings = found.Active.Holdings

@@ -7,7 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
+	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -23,7 +23,7 @@ func (t talosNodes) findNode(host string) (inventory.Node, bool) {
 }
 
 // admin returns the client for the node at an address.
-func (t talosNodes) admin(host string) (clients.Talos, error) {
+func (t talosNodes) admin(host string) (live.Talos, error) {
 	n, known := t.findNode(host)
 	if !known {
 		return nil, fmt.Errorf("no node of %s has the address %s in the inventory", t.u.Request.Cluster, host)
@@ -33,7 +33,7 @@ func (t talosNodes) admin(host string) (clients.Talos, error) {
 }
 
 // ask calls a method of the client for the node at an address.
-func ask[T any](ctx context.Context, t talosNodes, host string, method func(clients.Talos, context.Context, string) (T, error)) (T, error) {
+func ask[T any](ctx context.Context, t talosNodes, host string, method func(live.Talos, context.Context, string) (T, error)) (T, error) {
 	admin, err := t.admin(host)
 	if err != nil {
 		return *new(T), err
@@ -42,7 +42,7 @@ func ask[T any](ctx context.Context, t talosNodes, host string, method func(clie
 }
 
 // call is ask for a method without a result.
-func (t talosNodes) call(host string, method func(clients.Talos) error) error {
+func (t talosNodes) call(host string, method func(live.Talos) error) error {
 	admin, err := t.admin(host)
 	if err != nil {
 		return err
@@ -67,23 +67,23 @@ func (t talosNodes) Inspect(ctx context.Context, host string) talos.Running {
 }
 
 func (t talosNodes) Details(ctx context.Context, host string) (talos.Details, error) {
-	return ask(ctx, t, host, clients.Talos.Details)
+	return ask(ctx, t, host, live.Talos.Details)
 }
 
 func (t talosNodes) EtcdMembers(ctx context.Context, host string) ([]talos.Member, error) {
-	return ask(ctx, t, host, clients.Talos.EtcdMembers)
+	return ask(ctx, t, host, live.Talos.EtcdMembers)
 }
 
 func (t talosNodes) EtcdStatus(ctx context.Context, host string) (talos.MemberStatus, error) {
-	return ask(ctx, t, host, clients.Talos.EtcdStatus)
+	return ask(ctx, t, host, live.Talos.EtcdStatus)
 }
 
 func (t talosNodes) EtcdAlarms(ctx context.Context, host string) ([]talos.Alarm, error) {
-	return ask(ctx, t, host, clients.Talos.EtcdAlarms)
+	return ask(ctx, t, host, live.Talos.EtcdAlarms)
 }
 
 func (t talosNodes) ForfeitLeadership(ctx context.Context, host string) error {
-	return t.call(host, func(admin clients.Talos) error { return admin.ForfeitLeadership(ctx, host) })
+	return t.call(host, func(admin live.Talos) error { return admin.ForfeitLeadership(ctx, host) })
 }
 
 func (t talosNodes) Health(ctx context.Context, host string, request talos.HealthRequest, progress func(string)) error {
@@ -96,30 +96,30 @@ func (t talosNodes) Health(ctx context.Context, host string, request talos.Healt
 }
 
 func (t talosNodes) Upgrade(ctx context.Context, host string, request talos.UpgradeRequest) error {
-	return t.call(host, func(admin clients.Talos) error { return admin.Upgrade(ctx, host, request) })
+	return t.call(host, func(admin live.Talos) error { return admin.Upgrade(ctx, host, request) })
 }
 
 func (t talosNodes) Reboot(ctx context.Context, host string, mode talos.RebootMode) error {
 	if t.u.orderReboot != nil {
 		return t.u.orderReboot()
 	}
-	return t.call(host, func(admin clients.Talos) error { return admin.Reboot(ctx, host, mode) })
+	return t.call(host, func(admin live.Talos) error { return admin.Reboot(ctx, host, mode) })
 }
 
 func (t talosNodes) Effects(ctx context.Context, host string) (talos.Effects, error) {
-	return ask(ctx, t, host, clients.Talos.Effects)
+	return ask(ctx, t, host, live.Talos.Effects)
 }
 
 func (t talosNodes) SandboxImage(ctx context.Context, host string) (string, error) {
-	return ask(ctx, t, host, clients.Talos.SandboxImage)
+	return ask(ctx, t, host, live.Talos.SandboxImage)
 }
 
 func (t talosNodes) FailureCauses(ctx context.Context, host string) ([]string, error) {
-	return ask(ctx, t, host, clients.Talos.FailureCauses)
+	return ask(ctx, t, host, live.Talos.FailureCauses)
 }
 
 func (t talosNodes) AwaitUpgradeFailure(ctx context.Context, host string) ([]string, error) {
-	return ask(ctx, t, host, clients.Talos.AwaitUpgradeFailure)
+	return ask(ctx, t, host, live.Talos.AwaitUpgradeFailure)
 }
 
 func (t talosNodes) Redact(ctx context.Context, host, message string) (string, error) {
@@ -139,13 +139,13 @@ func (t talosNodes) ProbeRegistries(ctx context.Context, host string, timeout ti
 }
 
 func (t talosNodes) ProbeResolver(ctx context.Context, host string, timeout time.Duration) error {
-	return t.call(host, func(admin clients.Talos) error { return admin.ProbeResolver(ctx, host, timeout) })
+	return t.call(host, func(admin live.Talos) error { return admin.ProbeResolver(ctx, host, timeout) })
 }
 
 func (t talosNodes) EtcdDefragment(ctx context.Context, host string) error {
-	return t.call(host, func(admin clients.Talos) error { return admin.EtcdDefragment(ctx, host) })
+	return t.call(host, func(admin live.Talos) error { return admin.EtcdDefragment(ctx, host) })
 }
 
 func (t talosNodes) EtcdDisarm(ctx context.Context, host string) error {
-	return t.call(host, func(admin clients.Talos) error { return admin.EtcdDisarm(ctx, host) })
+	return t.call(host, func(admin live.Talos) error { return admin.EtcdDisarm(ctx, host) })
 }

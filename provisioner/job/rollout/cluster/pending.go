@@ -12,10 +12,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
+	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
@@ -38,7 +38,7 @@ type effects struct {
 	// cluster, objects and restarted are set for each plan.
 	cluster   string
 	objects   func() map[string]*machineconfig.NodeObject
-	restarted func(systempods.Restart) bool
+	restarted func(workloads.Restart) bool
 }
 
 func newEffects(state *store.Store) *effects {
@@ -62,7 +62,7 @@ func (u *Upgrade) planEffects(ctx context.Context) {
 	u.effects.mu.Lock()
 	defer u.effects.mu.Unlock()
 	u.effects.cluster = u.live.Name
-	u.effects.restarted = pending.CacheRestarted(func(restart systempods.Restart) bool {
+	u.effects.restarted = pending.CacheRestarted(func(restart workloads.Restart) bool {
 		cluster, err := u.connect(ctx)
 		return err == nil && cluster.HasRestarted(ctx, restart)
 	})
@@ -91,7 +91,7 @@ func (e *effects) node(host string, found drift.Node) pending.Node {
 }
 
 // describeNode returns what the ledger asks about a node that has been compared.
-func (e *effects) describeNode(ctx context.Context, admin clients.Talos, name, host string, found drift.Node) pending.Node {
+func (e *effects) describeNode(ctx context.Context, admin live.Talos, name, host string, found drift.Node) pending.Node {
 	n := e.node(host, found)
 	n.Name = name
 	n.UnmanagedMTUs = sync.OnceValues(func() (map[string]uint32, error) { return admin.UnmanagedMTUs(ctx, host) })

@@ -14,16 +14,15 @@ import (
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
-	"github.com/talos-provision/provision/provisioner/safety/guard/reinstall"
 	"github.com/talos-provision/provision/provisioner/safety/hooks"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // ReinstallGuards returns the value for install.Inventory.Guards. options returns the Options of a cluster.
-func ReinstallGuards(options func(cluster string) Options) reinstall.Source {
+func ReinstallGuards(options func(cluster string) Options) guard.ReinstallSource {
 	var newest atomic.Pointer[inventory.Tree] // it stays in use while the inventory has errors
-	return func(ctx context.Context, q reinstall.Query) (reinstall.Guards, error) {
+	return func(ctx context.Context, q guard.ReinstallQuery) (guard.Reinstall, error) {
 		o := options(q.Cluster)
 		o.Request.Cluster, o.Tree = q.Cluster, cmp.Or(newest.Load(), o.Tree)
 		u := newUpgrade(ctx, o)
@@ -37,17 +36,17 @@ func ReinstallGuards(options func(cluster string) Options) reinstall.Source {
 	}
 }
 
-func (u *Upgrade) reinstallGuards(run string) (reinstall.Guards, error) {
+func (u *Upgrade) reinstallGuards(run string) (guard.Reinstall, error) {
 	u.software, u.noBMC = rollout.SoftwareRemoval, true
 	u.applyPolicy()
 	o, err := u.guards()
 	if err != nil {
-		return reinstall.Guards{}, err
+		return guard.Reinstall{}, err
 	}
 	if set, configured := o.Custom.(*hooks.Set); configured {
 		set.Kubernetes = u.findKubernetes
 	}
-	g := reinstall.Guards{
+	g := guard.Reinstall{
 		Windows: o.Windows, Timeouts: o.Timeouts, Custom: o.Custom, Hooks: owedHooks{removalStore{runStore: runStore{u}}, run}, Connect: u.connectForDrains,
 		NoWorkloadWait: o.NoWorkloadWait, ReadClaims: u.readClaims,
 		Granted: slices.DeleteFunc(o.Granted, func(r approval.Risk) bool { return r != approval.EvictBarePods }),
@@ -70,7 +69,7 @@ func (u *Upgrade) findKubernetes(ctx context.Context) (*kubernetes.Cluster, erro
 }
 
 // connectForDrains leaves it to the survey to report an API that cannot be reached.
-func (u *Upgrade) connectForDrains(ctx context.Context, bare bool) (reinstall.Cluster, error) {
+func (u *Upgrade) connectForDrains(ctx context.Context, bare bool) (guard.Cluster, error) {
 	if u.live.Clients.Kubernetes != nil {
 		return drainable{u.live.Clients.Kubernetes, u}, nil
 	}
@@ -82,14 +81,14 @@ func (u *Upgrade) connectForDrains(ctx context.Context, bare bool) (reinstall.Cl
 	return drainable{u.upgrader(cluster), u}, nil
 }
 
-// drainable implements reinstall.Cluster.
+// drainable implements guard.Cluster.
 type drainable struct {
 	rollout.Kubernetes
 	u *Upgrade
 }
 
 // Survey finds what a removal finds in the cluster, without the checks for a node that does not come back.
-func (d drainable) Survey(ctx context.Context, machines ...*observation.Machine) ([]reinstall.Standing, error) {
+func (d drainable) Survey(ctx context.Context, machines ...*observation.Machine) ([]guard.Standing, error) {
 	situations := make([]*situation, 0, len(machines))
 	for _, m := range machines {
 		situations = append(situations, &situation{Machine: m})
@@ -97,7 +96,7 @@ func (d drainable) Survey(ctx context.Context, machines ...*observation.Machine)
 	if err := d.u.lookAtCluster(ctx, d.Kubernetes, situations...); err != nil {
 		return nil, err
 	}
-	standings := make([]reinstall.Standing, len(machines))
+	standings := make([]guard.Standing, len(machines))
 	for i, s := range situations {
 		if s.object != nil && s.object.Ready {
 			standings[i].Node = s.object.Name

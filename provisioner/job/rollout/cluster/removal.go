@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/talos-provision/provision/internal/memo/dialonce"
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
@@ -109,7 +109,7 @@ func NewRemoval(ctx context.Context, o Options, request api.RemovalRequest, by s
 
 // Plan looks at the node and its cluster, and changes nothing.
 func (r *Removal) Plan(ctx context.Context) (RemovalPlan, error) {
-	ctx = dialonce.Remember(ctx)
+	ctx = memo.RememberDials(ctx)
 	if err := r.reach(ctx); err != nil {
 		return RemovalPlan{}, err
 	}
@@ -196,7 +196,7 @@ func (s situation) container() bool { return s.Running.Container || s.Node.NodeI
 
 // look observes the machine, and asks Kubernetes about the node.
 func (r *Removal) look(ctx context.Context) (s situation, err error) {
-	ctx = dialonce.Remember(ctx) // each step observes the machine again
+	ctx = memo.RememberDials(ctx) // each step observes the machine again
 	if s.Machine, err = r.live.Observe(ctx, observation.Target{Node: r.node, BMC: r.live.AskBMC, Loss: true, Trusts: func(store.Node) bool { return true }}); err != nil {
 		return s, err
 	}

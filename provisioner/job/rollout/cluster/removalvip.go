@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
-	"github.com/talos-provision/provision/provisioner/safety/guard/vip"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 )
 
 // lookAtVIPs asks a member of etcd for its VIPs. The lease of a dead one has ended by itself.
@@ -19,14 +19,14 @@ func (r *Removal) lookAtVIPs(ctx context.Context, s *situation) {
 // vipStep describes the step. It is planned for every candidate, because the VIP may move during the drain.
 func (s situation) vipStep() string {
 	if s.vipErr != nil {
-		return fmt.Sprintf("restart its kubelet if it holds a VIP, which is unknown (%v): %s", s.vipErr, vip.Pause)
+		return fmt.Sprintf("restart its kubelet if it holds a VIP, which is unknown (%v): %s", s.vipErr, guard.VIPPause)
 	}
 	addresses := make([]string, 0, len(s.vips))
 	for _, v := range s.vips {
 		addresses = append(addresses, v.Address.String())
 	}
 	step := "move the VIP " + strings.Join(addresses, " and ") + " to another control plane by restarting its kubelet"
-	if !vip.Held(s.vips) {
+	if !guard.HoldsVIP(s.vips) {
 		step += ", if it holds it by then"
 	}
 	return step
@@ -38,5 +38,5 @@ func (r *Removal) moveVIP(ctx context.Context, s situation) error {
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return r.tell(fmt.Sprintf("cannot move the VIP (%v): %s", err, vip.Pause))
+	return r.tell(fmt.Sprintf("cannot move the VIP (%v): %s", err, guard.VIPPause))
 }

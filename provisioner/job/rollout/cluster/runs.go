@@ -9,7 +9,7 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
+	"github.com/talos-provision/provision/provisioner/state/clusters"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/record"
@@ -23,7 +23,7 @@ var _ rollout.Store = runStore{}
 
 // Lock claims the cluster. No other process can open a state file, because the kernel locks it until this process ends.
 func (s runStore) Lock(ctx context.Context, cluster, _ string) (func(context.Context) error, error) {
-	if err := restore.Refuse(s.u.live.Registry(), cluster); err != nil {
+	if err := clusters.RefuseDuringRestore(s.u.live.Registry(), cluster); err != nil {
 		return nil, fmt.Errorf("%w: %w", workloads.ErrLocked, err)
 	}
 	if _, err := s.u.live.Registry().Update(cluster, func(*record.Cluster) {}); err != nil { // the rollout follows it through a rename

@@ -9,7 +9,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
+	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -25,7 +25,7 @@ func digestOf(config []byte) string {
 }
 
 // read returns the client for a node at an address, and the node's configs.
-func (c *nodeConfigs) read(ctx context.Context, name, host string) (admin clients.Talos, active, stored []byte, err error) {
+func (c *nodeConfigs) read(ctx context.Context, name, host string) (admin live.Talos, active, stored []byte, err error) {
 	n, err := c.u.live.Node(name)
 	if err != nil {
 		return nil, nil, nil, err
@@ -48,7 +48,7 @@ func (c *nodeConfigs) Remember(ctx context.Context, r rollout.Record) (string, e
 
 // resetMTUs returns an error once it has sent the reset, so that Talos has the time until the next call to carry that out. It uses
 // try mode, because the reset still has the other keys that have failed, and must not be stored.
-func resetMTUs(ctx context.Context, admin clients.Talos, host string, active, previous []byte) error {
+func resetMTUs(ctx context.Context, admin live.Talos, host string, active, previous []byte) error {
 	const longest = 10 * time.Minute
 
 	reset := compareTexts(active, previous).MTUReset.Data()

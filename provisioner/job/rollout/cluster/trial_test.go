@@ -9,7 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
+	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -17,7 +17,7 @@ import (
 
 // twoConfigs is a node with an active and a stored config.
 type twoConfigs struct {
-	clients.Talos
+	live.Talos
 	active, stored []byte
 	sent           []string
 }
@@ -34,7 +34,7 @@ func (n *twoConfigs) Reconfigure(_ context.Context, _ string, data []byte, mode 
 }
 
 func newConfigsOf(ctx context.Context, node *twoConfigs) *nodeConfigs {
-	set := clients.Set{Talos: func(inventory.Node, func(identity.Facts) error) clients.Talos { return node }}
+	set := live.Clients{Talos: func(inventory.Node, func(identity.Facts) error) live.Talos { return node }}
 	o := Options{Simulated: &set, Tree: &inventory.Tree{Nodes: []inventory.Node{{Cluster: "prod", Name: "w-1"}}}}
 	o.Request.Cluster = "prod"
 

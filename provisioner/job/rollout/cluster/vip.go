@@ -3,19 +3,19 @@ package cluster
 import (
 	"context"
 
-	"github.com/talos-provision/provision/provisioner/job/live/clients"
-	"github.com/talos-provision/provision/provisioner/safety/guard/vip"
+	"github.com/talos-provision/provision/provisioner/job/live"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 )
 
-func (u *Upgrade) moveVIP(ctx context.Context, admin vip.Node, host string) error {
-	return vip.Move(ctx, admin, host, u.Config.CallTimeout, u.Config.Poll)
+func (u *Upgrade) moveVIP(ctx context.Context, admin guard.VIPNode, host string) error {
+	return guard.MoveVIP(ctx, admin, host, u.Config.CallTimeout, u.Config.Poll)
 }
 
 func (t talosNodes) HoldsVIP(ctx context.Context, host string) (bool, error) {
-	vips, err := ask(ctx, t, host, clients.Talos.VIPs)
-	return vip.Held(vips), err
+	vips, err := ask(ctx, t, host, live.Talos.VIPs)
+	return guard.HoldsVIP(vips), err
 }
 
 func (t talosNodes) MoveVIP(ctx context.Context, host string) error {
-	return t.call(host, func(admin clients.Talos) error { return t.u.moveVIP(ctx, admin, host) })
+	return t.call(host, func(admin live.Talos) error { return t.u.moveVIP(ctx, admin, host) })
 }

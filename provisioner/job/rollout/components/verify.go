@@ -12,7 +12,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/talos/versions"
@@ -70,7 +69,7 @@ func (n node) mayEndEarly(ctx context.Context) bool {
 	if _, proven := n.r.proven.Load(n.taskKind()); !proven || n.component() == bootstrapManifests {
 		return false
 	}
-	if n.component() != talos.APIServer && !slices.Contains(n.record.Probes, podprobe.Name) {
+	if n.component() != talos.APIServer && !slices.Contains(n.record.Probes, workloads.ProbeName) {
 		return false
 	}
 	if n.record.Role == rollout.Worker {

@@ -1,8 +1,0 @@
-//go:build !linux
-
-package program
-
-import "syscall"
-
-// endWithParent does nothing, because only Linux has a signal for the death of a parent.
-func endWithParent(*syscall.SysProcAttr) {}
