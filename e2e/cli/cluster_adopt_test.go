@@ -20,6 +20,7 @@ import (
 	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/setup/adopt"
 	"github.com/talos-provision/provision/provisioner/setup/fileset"
 	"github.com/talos-provision/provision/provisioner/state/machines"
@@ -115,7 +116,7 @@ func (s adoptSite) isAdopted() []inventory.Node {
 		}
 		running, errRunning := machineconfig.Parse(m.Disk.State().MachineConfig)
 		wanted, _, errWanted := machineconfig.Source{Inventory: filepath.Join(s.dir, "nodes")}.Render(n)
-		if drift, err := machineconfig.Compare(running, wanted); errRunning != nil || errWanted != nil || err != nil || len(drift.Keys) > 0 {
+		if drift, err := compare.Configs(running, wanted); errRunning != nil || errWanted != nil || err != nil || len(drift.Keys) > 0 {
 			s.t.Errorf("%s differs in %v: %v %v %v", n.Name, drift.Keys, errRunning, errWanted, err)
 		}
 	}

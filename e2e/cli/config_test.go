@@ -14,7 +14,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/status/health"
 )
 
@@ -51,9 +51,9 @@ func TestAChangedPatchIsSeenEverywhereAndThenApplied(t *testing.T) {
 			put(t, s.Fleet, "p.yaml", "machine: {sysctls: {vm.a: hunter2}, files: [{path: /var/a, op: create, content: hunter2}]}")
 			diff := provision(t, "config", "diff", "--config", s.ConfigFile(), "--cluster", "prod", "--node", "node-02", "-o", "json")
 			var got []health.ConfigDiff
-			want := []health.ConfigDiff{{Node: "node-02", Reboot: true, Keys: []machineconfig.Key{
-				{Path: "machine.files", Change: "added", Reboot: true, Effect: machineconfig.EffectReboot},
-				{Path: "machine.sysctls.vm.a", Change: "added", Effect: machineconfig.EffectNow},
+			want := []health.ConfigDiff{{Node: "node-02", Reboot: true, Keys: []compare.Key{
+				{Path: "machine.files", Change: "added", Reboot: true, Effect: compare.EffectReboot},
+				{Path: "machine.sysctls.vm.a", Change: "added", Effect: compare.EffectNow},
 			}}}
 			if err := json.Unmarshal([]byte(diff.out), &got); err != nil || diff.status != exitFailed || !cmp.Equal(want, got, cmpopts.IgnoreFields(health.ConfigDiff{}, "Changes")) {
 				t.Errorf("status %d: %s%s", diff.status, diff.out, diff.err)

@@ -13,7 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/status/health"
 )
 
@@ -56,10 +56,10 @@ func diffOf(t *testing.T, l *taloslab.Lab, n *taloslab.Node) health.ConfigDiff {
 	return diffs[0]
 }
 
-func wantEffect(t *testing.T, l *taloslab.Lab, n *taloslab.Node, path string, want machineconfig.Effect) {
+func wantEffect(t *testing.T, l *taloslab.Lab, n *taloslab.Node, path string, want compare.Effect) {
 	t.Helper()
 	keys := diffOf(t, l, n).Keys
-	if !slices.ContainsFunc(keys, func(k machineconfig.Key) bool { return strings.HasPrefix(k.Path, path) && k.Effect == want }) {
+	if !slices.ContainsFunc(keys, func(k compare.Key) bool { return strings.HasPrefix(k.Path, path) && k.Effect == want }) {
 		t.Fatalf("%s must have the effect %q: %+v", path, want, keys)
 	}
 }
@@ -74,7 +74,7 @@ func effectNow(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	t.Helper()
 	worker := c.Nodes[1]
 	l.WriteFile("configs/prod/worker/50-sysctl.yaml", sysctlPatch)
-	wantEffect(t, l, worker, "machine.sysctls", machineconfig.EffectNow)
+	wantEffect(t, l, worker, "machine.sysctls", compare.EffectNow)
 	enter(l, applyConfigs)
 	if !hasSysctl(c, worker) || worker.Boots() != 1 {
 		t.Errorf("the worker must have the sysctl without a reboot, and has booted %d times", worker.Boots())
@@ -86,7 +86,7 @@ func effectAfterReboot(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	worker := c.Nodes[1]
 	const patch = "configs/prod/worker/51-file.yaml"
 	l.WriteFile(patch, "machine: {files: [{path: /var/lib/effect, op: create, permissions: 0o644, content: written-at-boot}]}\n")
-	wantEffect(t, l, worker, "machine.files", machineconfig.EffectReboot)
+	wantEffect(t, l, worker, "machine.files", compare.EffectReboot)
 	// Talos 1.14 takes every change without a reboot, so only the missing file shows that this one needs one.
 	if !sendByTalosctl(l, c, worker) || strings.Contains(c.Type("talosctl -n "+worker.Address.String()+" list /var/lib", time.Minute), "effect") {
 		t.Fatal("Talos must take the config, and not write the file")
@@ -132,8 +132,8 @@ func effectWithManifests(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	}
 
 	l.WriteFile(patch, configMaps("new", "a", "b")+"  proxy: {extraArgs: {v: '3'}}\n")
-	wantEffect(t, l, controlPlane, "cluster.inlineManifests", machineconfig.EffectManifests)
-	wantEffect(t, l, controlPlane, "cluster.proxy", machineconfig.EffectManifests)
+	wantEffect(t, l, controlPlane, "cluster.inlineManifests", compare.EffectManifests)
+	wantEffect(t, l, controlPlane, "cluster.proxy", compare.EffectManifests)
 	enter(l, applyConfigs)
 	proxy, err := client.Get().AbsPath("/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy").DoRaw(t.Context())
 	if err != nil || !strings.Contains(string(proxy), "--v=3") || valueOf("a") != "new" {
@@ -150,13 +150,13 @@ func effectPending(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	worker := c.Nodes[1]
 	l.WriteFile("configs/prod/worker/53-install.yaml", "machine: {install: {grubUseUKICmdline: false, extraKernelArgs: [mitigations=off]}}\n"+
 		"---\napiVersion: v1alpha1\nkind: VolumeConfig\nname: EPHEMERAL\nprovisioning: {maxSize: 9GiB}\n")
-	wantEffect(t, l, worker, "machine.install.extraKernelArgs", machineconfig.EffectUpgrade)
-	wantEffect(t, l, worker, "VolumeConfig[EPHEMERAL]", machineconfig.EffectReinstall)
+	wantEffect(t, l, worker, "machine.install.extraKernelArgs", compare.EffectUpgrade)
+	wantEffect(t, l, worker, "VolumeConfig[EPHEMERAL]", compare.EffectReinstall)
 	boots := worker.Boots()
 	enter(l, applyConfigs)
 	diff := diffOf(t, l, worker)
-	for _, effect := range []machineconfig.Effect{machineconfig.EffectUpgrade, machineconfig.EffectReinstall} {
-		if len(diff.Keys) > 0 || worker.Boots() != boots || !slices.ContainsFunc(diff.Pending, func(k machineconfig.Pending) bool { return k.Effect == effect }) {
+	for _, effect := range []compare.Effect{compare.EffectUpgrade, compare.EffectReinstall} {
+		if len(diff.Keys) > 0 || worker.Boots() != boots || !slices.ContainsFunc(diff.Pending, func(k compare.Pending) bool { return k.Effect == effect }) {
 			t.Errorf("the config must be stored without a reboot, with a key that is pending for %q: %+v", effect, diff)
 		}
 	}
@@ -167,11 +167,11 @@ func effectAtRegistration(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	worker := c.Nodes[1]
 	l.WriteFile("configs/prod/worker/54-registration.yaml", "machine: {kubelet: {extraArgs: {node-labels: example.com/tier=gold}, "+
 		"extraConfig: {registerWithTaints: [{key: example.com/dedicated, value: storage, effect: PreferNoSchedule}]}}}\n")
-	wantEffect(t, l, worker, "machine.kubelet.extraArgs.node-labels", machineconfig.EffectRegistration)
-	wantEffect(t, l, worker, "machine.kubelet.extraConfig.registerWithTaints", machineconfig.EffectRegistration)
+	wantEffect(t, l, worker, "machine.kubelet.extraArgs.node-labels", compare.EffectRegistration)
+	wantEffect(t, l, worker, "machine.kubelet.extraConfig.registerWithTaints", compare.EffectRegistration)
 	commands := func() (all []string) {
 		for _, k := range diffOf(t, l, worker).Pending {
-			if k.Effect == machineconfig.EffectRegistration {
+			if k.Effect == compare.EffectRegistration {
 				all = append(all, strings.Trim(k.Needs, "`"))
 			}
 		}
@@ -206,7 +206,7 @@ func effectBreaking(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	}
 
 	enter(l, fmt.Sprintf("sed -i 's|https://%s:|https://%s:|' nodes/prod/_defaults.yaml", c.Endpoint, controlPlane.Address))
-	wantEffect(t, l, controlPlane, "cluster.controlPlane.endpoint", machineconfig.EffectBreaking)
+	wantEffect(t, l, controlPlane, "cluster.controlPlane.endpoint", compare.EffectBreaking)
 	if enter(l, applyConfigs+"; test $? = 3"); !tokenWorks() {
 		t.Fatal("the token of a service account must survive the refusal")
 	}

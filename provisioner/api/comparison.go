@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/schematic"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 )
 
 // Comparison says how the running nodes of a cluster differ from the inventory.
@@ -70,8 +70,8 @@ func (m UnmanagedMember) Remedy() string {
 
 // PendingNode is a node with its pending keys.
 type PendingNode struct {
-	Node string                  `json:"node"`
-	Keys []machineconfig.Pending `json:"keys"`
+	Node string            `json:"node"`
+	Keys []compare.Pending `json:"keys"`
 }
 
 // RunningNode is what a node ran when it was compared.

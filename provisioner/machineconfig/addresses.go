@@ -11,7 +11,7 @@ import (
 // those that are only valid on one link.
 func (c Config) Addresses() []netip.Addr {
 	var addresses []netip.Addr
-	for _, one := range c.of().facts.links.all {
+	for _, one := range c.Of().Facts.Links.All {
 		for _, address := range one.addresses {
 			if !address.IsLinkLocalUnicast() && !address.IsUnspecified() {
 				addresses = append(addresses, address)
@@ -23,7 +23,7 @@ func (c Config) Addresses() []netip.Addr {
 
 // AddressUses returns the addresses that the config of a node uses, beside its ip and vip.
 func (c Config) AddressUses(n inventory.Node) []inventory.AddressUse {
-	links := c.of().facts.links
+	links := c.Of().Facts.Links
 	ip, _ := netip.ParseAddr(n.IP)
 	vip, _ := netip.ParseAddr(n.VIP)
 	var uses []inventory.AddressUse
@@ -34,9 +34,9 @@ func (c Config) AddressUses(n inventory.Node) []inventory.AddressUse {
 			}
 		}
 	}
-	for _, one := range links.all {
+	for _, one := range links.All {
 		use := inventory.AddressUse{Kind: inventory.AddressConfig, Cluster: n.Cluster, Node: n.Name}
-		if one.inner || one.name == "lo" { // several nodes may have an anycast address
+		if one.Inner || one.Name == "lo" { // several nodes may have an anycast address
 			use = inventory.AddressUse{Kind: inventory.AddressShared, What: "a virtual link in " + n.Cluster}
 		}
 		add(use, one.addresses, ip)

@@ -28,98 +28,98 @@ func (s Source) fromInventory(r inventory.Reference, l Location) string {
 }
 
 // name is short if the finding has the path.
-func (p part) name() string {
+func (p Part) name() string {
 	if p.relative == "" {
-		return p.file
+		return p.File
 	}
-	return filepath.Base(p.file)
+	return filepath.Base(p.File)
 }
 
 // isTemplate reports whether the part was filled in, which Location.isTemplate has decided.
-func (p part) isTemplate() bool { return p.refill != nil }
+func (p Part) isTemplate() bool { return p.Refill != nil }
 
-// position returns where an entry stands in the file. The line is 0 if that is not known.
-func (o origin) position() (line, column int) {
+// Position returns where an entry stands in the file. The line is 0 if that is not known.
+func (o Origin) Position() (line, column int) {
 	switch {
-	case o.line == 0:
+	case o.Line == 0:
 		return 0, 0
-	case o.relative != "" && (o.protected || o.isTemplate()):
-		return o.writtenLine(o.line), 0
-	case o.node == nil:
-		return o.line, 0
+	case o.relative != "" && (o.Protected || o.isTemplate()):
+		return o.writtenLine(o.Line), 0
+	case o.Node == nil:
+		return o.Line, 0
 	}
-	return o.line, o.node.Column
+	return o.Line, o.Node.Column
 }
 
 // where returns "FILE:LINE: " for a finding that was moved to the origin.
-func (o origin) where() string {
-	if line, _ := o.position(); line > 0 && o.file != inventoryPart {
+func (o Origin) where() string {
+	if line, _ := o.Position(); line > 0 && o.File != InventoryPart {
 		return o.name() + ":" + strconv.Itoa(line) + ": "
 	}
 	return o.name() + ": "
 }
 
 // locate moves a finding to the line of a patch, where an editor and a pull request show it.
-func (o origin) locate(f inventory.Finding) inventory.Finding {
+func (o Origin) locate(f inventory.Finding) inventory.Finding {
 	if o.relative != "" {
 		f.File = o.relative
-		f.Line, f.Column = o.position()
+		f.Line, f.Column = o.Position()
 	}
 	return f
 }
 
-func (o origin) problem(n inventory.Node, hint, format string, args ...any) error {
+func (o Origin) problem(n inventory.Node, hint, format string, args ...any) error {
 	p := problem(n, o.field, inventory.RuleConfigPatch, hint, format, args...)
 	p.Finding, p.located = o.locate(p.Finding), o.relative != ""
-	p.cause = &patches.SettingError{Kind: o.findKind(), Path: o.path, Err: p.cause}
+	p.cause = &patches.SettingError{Kind: o.findKind(), Path: o.Path, Err: p.cause}
 	return p
 }
 
 // findKind returns the kind of the document around an origin of which only the line may be known.
-func (o origin) findKind() (kind string) {
-	for e := range entriesOf(o.data) {
-		if e.line <= o.line {
-			kind = e.kind
+func (o Origin) findKind() (kind string) {
+	for e := range entriesOf(o.Data) {
+		if e.Line <= o.Line {
+			kind = e.Kind
 		}
 	}
 	return kind
 }
 
 // first returns the first entry of a file that matches.
-func (p part) first(matches func(entry) bool) (origin, bool) { return originOf([]part{p}, matches) }
+func (p Part) first(matches func(Entry) bool) (Origin, bool) { return originOf([]Part{p}, matches) }
 
 var word = regexp.MustCompile(`\w+`)
 
 // subjectOf returns the entry that a message of the library is most likely about: the key that it names, the value that
 // it quotes, or else the entry with most of its words in the kind, the name and the path.
-func (p part) subjectOf(message string) origin {
-	if o, found := p.first(at(mainKind, pathInMessage.FindString(message)).isKeyOf); found {
+func (p Part) subjectOf(message string) Origin {
+	if o, found := p.first(At(MainKind, pathInMessage.FindString(message)).isKeyOf); found {
 		return o
 	}
 	words := word.FindAllString(strings.ToLower(message), -1)
 	has := func(text string) bool { return slices.Contains(words, strings.ToLower(text)) }
-	best, most := origin{part: p}, -1
-	for e := range entriesOf(p.data) {
+	best, most := Origin{Part: p}, -1
+	for e := range entriesOf(p.Data) {
 		score := 0
-		for _, name := range append([]string{e.kind}, e.path...) {
-			if name != mainKind && has(name) {
+		for _, name := range append([]string{e.Kind}, e.Path...) {
+			if name != MainKind && has(name) {
 				score += 2
 			}
 		}
-		switch isHeader := len(e.path) == 1 && slices.Contains(header, e.path[0]); {
-		case e.node.Value != "" && !isHeader && strings.Contains(message, strconv.Quote(e.node.Value)):
+		switch isHeader := len(e.Path) == 1 && slices.Contains(Header, e.Path[0]); {
+		case e.Node.Value != "" && !isHeader && strings.Contains(message, strconv.Quote(e.Node.Value)):
 			score += 100
-		case isHeader && !e.isKey && strings.Contains(message, e.kind+"/"+e.node.Value+":"):
+		case isHeader && !e.IsKey && strings.Contains(message, e.Kind+"/"+e.Node.Value+":"):
 			score++
-		case !e.isKey, isHeader && e.path[0] != "kind":
+		case !e.IsKey, isHeader && e.Path[0] != "kind":
 			continue
 		}
 		if score > most {
-			best, most = origin{p, e}, score
+			best, most = Origin{p, e}, score
 		}
 	}
 	if most == 0 { // it is only the first line
-		best.place = place{}
+		best.Place = Place{}
 	}
 	return best
 }
@@ -127,11 +127,11 @@ func (p part) subjectOf(message string) origin {
 var tabbed = regexp.MustCompile(`^ *\t`)
 
 // unreadable returns the line about which the library has failed to load a patch, and a hint if there is a better one.
-func (p part) unreadable(err error) (_ origin, hint string) {
+func (p Part) unreadable(err error) (_ Origin, hint string) {
 	message := err.Error()
 	if _, listing, unknown := strings.Cut(message, unknownKeys); unknown {
 		paths := keyPaths(listing)
-		if o, found := p.first(func(e entry) bool { return e.isKey && isUnknownKey(e.place, paths) }); found {
+		if o, found := p.first(func(e Entry) bool { return e.IsKey && isUnknownKey(e.Place, paths) }); found {
 			return o, ""
 		}
 	}
@@ -139,32 +139,32 @@ func (p part) unreadable(err error) (_ origin, hint string) {
 	if m := lineOfError.FindStringSubmatch(message); m != nil {
 		line, _ = strconv.Atoi(m[1]) // 0 is the whole file
 	}
-	_, errYAML := documentsOf(p.data)
+	_, errYAML := DocumentsOf(p.Data)
 	if broken, is := errors.AsType[atLine](errYAML); is && !wrongType.MatchString(message) {
 		line = broken.line
-		for i, text := range strings.Split(string(p.data), "\n") {
+		for i, text := range strings.Split(string(p.Data), "\n") {
 			if i+1 >= line && tabbed.MatchString(text) { // the parser names the line where the value began
-				return origin{p, entry{line: i + 1}}, "indent with spaces: this line has a tab"
+				return Origin{p, Entry{Line: i + 1}}, "indent with spaces: this line has a tab"
 			}
 		}
 	}
 	if line > 0 {
-		return origin{p, entry{line: line}}, ""
+		return Origin{p, Entry{Line: line}}, ""
 	}
 	return p.subjectOf(message), ""
 }
 
 // isUnknownKey reports whether a key is at fault for one of the paths, each of which ends with a value.
-func isUnknownKey(p place, paths []string) bool {
-	key := strings.Join(p.path, ".")
+func isUnknownKey(p Place, paths []string) bool {
+	key := strings.Join(p.Path, ".")
 	i := slices.IndexFunc(paths, func(path string) bool { return strings.HasPrefix(strings.ReplaceAll(path, "[]", "")+".", key+".") })
 	if i < 0 || strings.ReplaceAll(paths[i], "[]", "") == key {
 		return i >= 0
 	}
 	alone := &yaml.Node{Kind: yaml.MappingNode}
-	if setValue(alone, p.path, &yaml.Node{Kind: yaml.ScalarNode, Value: "null"}); p.kind != mainKind {
-		setValue(alone, []string{"apiVersion"}, textNode("v1alpha1"))
-		setValue(alone, []string{"kind"}, textNode(p.kind))
+	if SetValue(alone, p.Path, &yaml.Node{Kind: yaml.ScalarNode, Value: "null"}); p.Kind != MainKind {
+		SetValue(alone, []string{"apiVersion"}, TextNode("v1alpha1"))
+		SetValue(alone, []string{"kind"}, TextNode(p.Kind))
 	}
 	text, _ := yaml.Marshal(alone) // it has only texts
 	_, err := configpatcher.LoadPatch(text)
@@ -178,10 +178,10 @@ func (j *judge) documentOf(message string) string {
 	}
 	for _, d := range j.provider.Documents() {
 		v, validates := d.(config.Validator)
-		if !validates || d.Kind() == mainKind {
+		if !validates || d.Kind() == MainKind {
 			continue
 		}
-		if _, err := v.Validate(metal{}, withoutVersions); err != nil && strings.Contains(err.Error(), message) {
+		if _, err := v.Validate(Metal{}, WithoutVersions); err != nil && strings.Contains(err.Error(), message) {
 			if named, is := d.(interface{ Name() string }); is {
 				return d.Kind() + "/" + named.Name() + ": "
 			}
@@ -192,59 +192,59 @@ func (j *judge) documentOf(message string) string {
 }
 
 // findWarnedDocument returns where the named document with a warning was written.
-func (j *judge) findWarnedDocument(message string) (origin, bool) {
+func (j *judge) findWarnedDocument(message string) (Origin, bool) {
 	for _, d := range j.provider.Documents() {
 		v, validates := d.(config.Validator)
 		named, hasName := d.(interface{ Name() string })
 		if !validates || !hasName {
 			continue
 		}
-		warnings, _ := v.Validate(metal{}, withoutVersions) // its errors have findings of their own
+		warnings, _ := v.Validate(Metal{}, WithoutVersions) // its errors have findings of their own
 		if slices.ContainsFunc(warnings, func(warning string) bool { return strings.HasSuffix(message, warning) }) {
 			return originOf(j.parts, namesDocument(d.Kind(), named.Name()))
 		}
 	}
-	return origin{}, false
+	return Origin{}, false
 }
 
 // namesDocument returns a function that matches the name of a document.
-func namesDocument(kind, name string) func(entry) bool {
-	return func(e entry) bool {
-		return e.kind == kind && slices.Equal(e.path, []string{"name"}) && e.node.Value == name
+func namesDocument(kind, name string) func(Entry) bool {
+	return func(e Entry) bool {
+		return e.Kind == kind && slices.Equal(e.Path, []string{"name"}) && e.Node.Value == name
 	}
 }
 
 // culprit returns the user's patch since which Talos has an error.
-func (j *judge) culprit(message string) (part, bool) {
+func (j *judge) culprit(message string) (Part, bool) {
 	if j.stages == nil {
 		j.stages = j.replay()
 	}
 	for i, errs := range slices.Backward(j.stages) {
 		if !slices.Contains(errs, message) {
-			return j.parts[i+1], j.parts[i+1].file != inventoryPart
+			return j.parts[i+1], j.parts[i+1].File != InventoryPart
 		}
 	}
-	return part{}, false
+	return Part{}, false
 }
 
 // replay returns the errors of Talos before each patch.
 func (j *judge) replay() (stages [][]string) {
-	r := j.of().recipe
+	r := j.Of().Recipe
 	if r == nil || len(j.parts) < 2 {
 		return nil
 	}
-	c, err := Parse(r.parts[0].data)
+	c, err := Parse(r.Parts[0].Data)
 	for i, p := range j.parts[1:] {
 		if i > 0 {
-			loaded, errLoad := configpatcher.LoadPatch(j.parts[i].data)
-			c, err = c.applyPatches(j.node, []patch{{part: j.parts[i], steps: []configpatcher.Patch{loaded}}})
+			loaded, errLoad := configpatcher.LoadPatch(j.parts[i].Data)
+			c, err = c.applyPatches(j.node, []patch{{Part: j.parts[i], steps: []configpatcher.Patch{loaded}}})
 			err = errors.Join(errLoad, err)
 		}
 		if err != nil { // it has worked before
 			return nil
 		}
 		var messages []string
-		if p.file != inventoryPart {
+		if p.File != InventoryPart {
 			_, errs, _ := c.askTalos(j.node)
 			for _, e := range errs {
 				messages = append(messages, e.Error())

@@ -55,12 +55,12 @@ func (in *inputs) noteTemplate() {
 }
 
 // readKeeping is read. If the config may depend on the card that boots, it keeps its inputs.
-func (s Source) readKeeping(n inventory.Node) (Config, []part, error) {
+func (s Source) readKeeping(n inventory.Node) (Config, []Part, error) {
 	if w, _ := n.Network(); !w.NeedsBootCard() {
-		return s.read(n)
+		return s.ReadParts(n)
 	}
 	s.inputs = &inputs{source: s, node: n, templates: n.GeneratesNetwork(), files: map[string]unique.Handle[string]{}}
-	c, parts, err := s.read(n)
+	c, parts, err := s.ReadParts(n)
 	if s.inputs.complete = true; err == nil && s.inputs.templates {
 		c.text.inputs = s.inputs
 	}
@@ -70,13 +70,13 @@ func (s Source) readKeeping(n inventory.Node) (Config, []part, error) {
 // BootedFrom returns a config as it is for a machine that booted from the card with this
 // MAC. It uses the files as they were read, so a later edit does not reach a run that has begun.
 func (c Config) BootedFrom(mac string) (Config, error) {
-	in := c.of().inputs
+	in := c.Of().inputs
 	if in == nil || mac == "" || len(in.node.MACs) > 0 && identity.NormalizeMAC(in.node.MACs[0]) == mac {
 		return c, nil
 	}
 	s := in.source
 	s.inputs = in
-	c, _, err := s.read(in.node.BootedFrom(mac))
+	c, _, err := s.ReadParts(in.node.BootedFrom(mac))
 	return c, err
 }
 
@@ -112,8 +112,8 @@ func (c Config) ForCard(n inventory.Node, mac string) (Config, error) {
 
 // CardMAC returns the MAC by which a config names the card below its addresses, or "".
 func (c Config) CardMAC() string {
-	l := &c.of().facts.links
-	for _, ref := range l.below(slices.DeleteFunc(slices.Clone(l.all), func(one link) bool { return len(one.addresses) == 0 })) {
+	l := &c.Of().Facts.Links
+	for _, ref := range l.Below(slices.DeleteFunc(slices.Clone(l.All), func(one Link) bool { return len(one.addresses) == 0 })) {
 		if mac := ref.mac(); mac != "" {
 			return mac
 		}
@@ -122,10 +122,10 @@ func (c Config) CardMAC() string {
 }
 
 // mac returns the MAC by which a reference names a card, or "".
-func (ref linkRef) mac() string {
-	named, isAlternative := strings.CutPrefix(ref.name, "enx")
+func (ref LinkRef) mac() string {
+	named, isAlternative := strings.CutPrefix(ref.Name, "enx")
 	if !isAlternative {
-		named = cmp.Or(scalar(ref.selector, "permanentAddr"), scalar(ref.selector, "hardwareAddr"))
+		named = cmp.Or(Scalar(ref.Selector, "permanentAddr"), Scalar(ref.Selector, "hardwareAddr"))
 	}
 	if mac, err := hex.DecodeString(strings.ReplaceAll(named, ":", "")); err == nil && len(mac) == 6 {
 		return net.HardwareAddr(mac).String()

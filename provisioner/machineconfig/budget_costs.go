@@ -150,12 +150,12 @@ func sizeOf(value any) int {
 		case reflect.Slice:
 			for i := 0; i < v.Len() && size <= maxConfig; i++ {
 				size += itemSize + indent
-				add(v.Index(i), indent+len(indentation))
+				add(v.Index(i), indent+len(Indentation))
 			}
 		case reflect.Map:
 			for i := v.MapRange(); size <= maxConfig && i.Next(); {
 				size += itemSize + indent + i.Key().Len()
-				add(i.Value(), indent+len(indentation))
+				add(i.Value(), indent+len(Indentation))
 			}
 		default:
 			size += itemSize

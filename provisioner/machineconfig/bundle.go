@@ -21,8 +21,8 @@ import (
 // bundles are shared by all nodes of a cluster, and must not be changed.
 var bundles = memo.Table[*rotation.Bundle]{Keep: time.Hour, Size: 64}
 
-// parseBundle reads a secrets bundle. Its errors contain nothing from it (I9).
-func parseBundle(name string, data []byte) (*rotation.Bundle, error) {
+// ParseBundle reads a secrets bundle. Its errors contain nothing from it (I9).
+func ParseBundle(name string, data []byte) (*rotation.Bundle, error) {
 	bundle, err := bundles.Get(memo.KeyOf(data), func() (*rotation.Bundle, error) { return rotation.Parse(data) })
 	switch {
 	case errors.Is(err, rotation.ErrTwoEncryptions):
@@ -35,8 +35,8 @@ func parseBundle(name string, data []byte) (*rotation.Bundle, error) {
 	return bundle, nil
 }
 
-// standIn replaces a bundle that cannot be decrypted, so that the patches can be checked.
-var standIn = sync.OnceValues(func() (*rotation.Bundle, error) {
+// StandIn replaces a bundle that cannot be decrypted, so that the patches can be checked.
+var StandIn = sync.OnceValues(func() (*rotation.Bundle, error) {
 	bundle, err := secrets.NewBundle(secrets.NewClock(), config.TalosVersionCurrent, secrets.WithECDSAServiceAccountKey())
 	if err != nil {
 		return nil, err
@@ -55,12 +55,12 @@ func (s Source) Bundle(n inventory.Node) (*rotation.Bundle, error) {
 }
 
 // bundle returns the secrets bundle of a node's cluster.
-func (s Source) bundle(n inventory.Node) (*rotation.Bundle, part, error) {
+func (s Source) bundle(n inventory.Node) (*rotation.Bundle, Part, error) {
 	p, err := s.loadField(n, "secretsBundle", n.SecretsBundle)
 	if err != nil {
 		return nil, p, err
 	}
-	bundle, err := parseBundle(p.file, p.data)
+	bundle, err := ParseBundle(p.File, p.Data)
 	if err != nil {
 		return nil, p, problem(n, "secretsBundle", inventory.RuleConfigSyntax, cmp.Or(hintOf(err), "specify the secrets that the cluster was created with"), "%w", err)
 	}
@@ -78,10 +78,10 @@ func (s Source) Access(n inventory.Node) (*talos.Access, error) {
 		return nil, err
 	}
 	c, _, _ := s.Read(n) // whoever needs the config reports its error
-	if config, err := clientconfig.FromBytes(p.data); err == nil && replacesTalosconfig(c.sourceBundle(), config) {
+	if config, err := clientconfig.FromBytes(p.Data); err == nil && replacesTalosconfig(c.SourceBundle(), config) {
 		return s.issuedAccess(n)
 	}
-	return talos.ReadAccess(p.file, p.data, c.Authority())
+	return talos.ReadAccess(p.File, p.Data, c.Authority())
 }
 
 // replacesTalosconfig reports whether certificates are issued from a bundle, because the CA of a talosconfig is in rotation or retired.
@@ -103,7 +103,7 @@ func (s Source) issuedAccess(n inventory.Node) (*talos.Access, error) {
 	}
 	access, err := talos.IssueAccess(n.Cluster, bundle.Certs.OS.Crt, bundle.Certs.OS.Key, hosts)
 	if err != nil {
-		return nil, problem(n, "secretsBundle", inventory.RuleConfigPKI, "specify the secrets that the cluster was created with", "%s: %w", p.file, err)
+		return nil, problem(n, "secretsBundle", inventory.RuleConfigPKI, "specify the secrets that the cluster was created with", "%s: %w", p.File, err)
 	}
 	if bundle.Rotation.Has(rotation.TalosCA) { // nodes present certificates of both CAs meanwhile
 		access = access.Trusting([]byte(bundle.Rotation.Other[rotation.TalosCA].Crt))

@@ -26,12 +26,12 @@ import (
 // cards and lists the present ones. Other cards that are missing or have no carrier are warnings, and so is an
 // address that the kubelet or etcd would take instead of ip.
 func (c Config) CheckLinks(ip string, present []talos.Link) (warnings []string, err error) {
-	l := &c.of().facts.links
+	l := &c.Of().Facts.Links
 	address, _ := netip.ParseAddr(ip) // no link has the zero address
 	if reason := l.explainCutOff(c.findCarriers(address), present); reason != "" {
 		return nil, fmt.Errorf("no NIC can carry the address %s, because %s; the machine's NICs are%s", ip, reason, listCards(present))
 	}
-	if faults := l.faults(l.below(slices.Concat(l.all, l.mentioned)), present); len(faults) > 0 {
+	if faults := l.faults(l.Below(slices.Concat(l.All, l.mentioned)), present); len(faults) > 0 {
 		warnings = append(warnings, "of the links in its machine config, "+strings.Join(faults, " and "))
 	}
 	for _, vip := range slices.SortedFunc(maps.Keys(l.vipLinks), netip.Addr.Compare) {
@@ -49,12 +49,12 @@ func (c Config) CheckLinks(ip string, present []talos.Link) (warnings []string, 
 // CheckMACs is CheckLinks for a machine of which only the MACs are known. It returns an error if the config names every card below
 // the address ip by another MAC.
 func (c Config) CheckMACs(ip string, macs []string) error {
-	l := &c.of().facts.links
+	l := &c.Of().Facts.Links
 	address, _ := netip.ParseAddr(ip) // no link has the zero address
 	var missing []string
-	for _, ref := range l.below(c.findCarriers(address)) {
+	for _, ref := range l.Below(c.findCarriers(address)) {
 		mac := ref.mac()
-		if match := aliasOfMAC.FindStringSubmatch(l.alias(ref.name)); match != nil {
+		if match := aliasOfMAC.FindStringSubmatch(l.alias(ref.Name)); match != nil {
 			mac = match[1]
 		}
 		if mac == "" || slices.Contains(macs, mac) {
@@ -71,11 +71,11 @@ func (c Config) CheckMACs(ip string, macs []string) error {
 var aliasOfMAC = regexp.MustCompile(`^\s*mac\(link\.\w+\) *== *["']([0-9a-f:]{17})["']\s*$`)
 
 // findCarriers returns the links of which one must work for the node to have its address. None means that any card will do.
-func (c Config) findCarriers(ip netip.Addr) []link {
-	l := &c.of().facts.links
-	static := l.with(ip)
-	if len(static) == 0 && l.leases > 0 && !c.runsDefaultDHCP() && !c.renamesNICs() {
-		return l.all
+func (c Config) findCarriers(ip netip.Addr) []Link {
+	l := &c.Of().Facts.Links
+	static := l.With(ip)
+	if len(static) == 0 && l.Leases > 0 && !c.runsDefaultDHCP() && !c.renamesNICs() {
+		return l.All
 	}
 	return static
 }
@@ -84,8 +84,8 @@ func (c Config) findCarriers(ip netip.Addr) []link {
 func (c Config) renamesNICs() bool { return slices.Contains(c.Install().ExtraArgs, "net.ifnames=0") }
 
 // explainCutOff says why no card below some links can be used. It returns "" if one can, or if they need none.
-func (l *links) explainCutOff(top []link, present []talos.Link) string {
-	wanted := l.below(top)
+func (l *links) explainCutOff(top []Link, present []talos.Link) string {
+	wanted := l.Below(top)
 	faults := l.faults(wanted, present)
 	if len(faults) < len(wanted) {
 		return ""
@@ -94,12 +94,12 @@ func (l *links) explainCutOff(top []link, present []talos.Link) string {
 }
 
 // faults has a sentence for each of the wanted cards that cannot be used.
-func (l *links) faults(wanted []linkRef, present []talos.Link) []string {
+func (l *links) faults(wanted []LinkRef, present []talos.Link) []string {
 	var faults []string
 	for _, ref := range wanted {
 		means := l.matcher(ref)
 		switch {
-		case slices.Contains(linksOfTalos, ref.name):
+		case slices.Contains(linksOfTalos, ref.Name):
 		case !slices.ContainsFunc(present, means):
 			faults = append(faults, l.describe(ref)+" does not exist")
 		case !slices.ContainsFunc(present, func(p talos.Link) bool { return means(p) && l.mayCarry(p) }):
@@ -117,11 +117,11 @@ func (l *links) mayCarry(p talos.Link) bool {
 	if !p.Down {
 		return p.Carrier
 	}
-	return p.Physical || l.anyMeans(l.below(l.all), p)
+	return p.Physical || l.anyMeans(l.Below(l.All), p)
 }
 
-func (l *links) anyMeans(refs []linkRef, p talos.Link) bool {
-	return slices.ContainsFunc(refs, func(ref linkRef) bool { return l.matcher(ref)(p) })
+func (l *links) anyMeans(refs []LinkRef, p talos.Link) bool {
+	return slices.ContainsFunc(refs, func(ref LinkRef) bool { return l.matcher(ref)(p) })
 }
 
 // alias returns the expression that gives a card this name, or "". An alias such as net%d numbers
@@ -135,10 +135,10 @@ func (l *links) alias(name string) string {
 
 // matcher returns a function that reports whether a link may be meant. What talos.Link does not
 // have, such as the vendor, rules no link out.
-func (l *links) matcher(ref linkRef) func(talos.Link) bool {
-	if ref.name == "" {
+func (l *links) matcher(ref LinkRef) func(talos.Link) bool {
+	if ref.Name == "" {
 		fits := func(key, value string) bool {
-			pattern := scalar(ref.selector, key)
+			pattern := Scalar(ref.Selector, key)
 			return pattern == "" || glob.Glob(strings.ToLower(pattern), strings.ToLower(value))
 		}
 		return func(p talos.Link) bool {
@@ -150,11 +150,11 @@ func (l *links) matcher(ref linkRef) func(talos.Link) bool {
 			return p.Name != "lo" && fits("hardwareAddr", p.MAC) && fits("permanentAddr", p.MAC) && fits("driver", p.Driver)
 		}
 	}
-	if match := l.alias(ref.name); match != "" {
+	if match := l.alias(ref.Name); match != "" {
 		return aliasMatcher(match)
 	}
 	return func(p talos.Link) bool {
-		return ref.name == p.Name || slices.Contains(p.AltNames, ref.name) || p.Physical && ref.name == "enx"+strings.ReplaceAll(p.MAC, ":", "")
+		return ref.Name == p.Name || slices.Contains(p.AltNames, ref.Name) || p.Physical && ref.Name == "enx"+strings.ReplaceAll(p.MAC, ":", "")
 	}
 }
 
@@ -180,15 +180,15 @@ func aliasMatcher(match string) func(talos.Link) bool {
 }
 
 // describe names a card as the config does.
-func (l *links) describe(ref linkRef) string {
-	if match := l.alias(ref.name); match != "" {
-		return ref.name + " (" + strings.TrimSpace(match) + ")"
+func (l *links) describe(ref LinkRef) string {
+	if match := l.alias(ref.Name); match != "" {
+		return ref.Name + " (" + strings.TrimSpace(match) + ")"
 	}
-	if ref.name != "" {
-		return ref.name
+	if ref.Name != "" {
+		return ref.Name
 	}
-	words := make([]string, 0, len(ref.selector.Content))
-	for _, word := range ref.selector.Content {
+	words := make([]string, 0, len(ref.Selector.Content))
+	for _, word := range ref.Selector.Content {
 		words = append(words, word.Value)
 	}
 	return "the NIC with " + strings.Join(words, " ")

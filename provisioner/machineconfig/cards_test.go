@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -35,9 +36,9 @@ func twoNICs() []talos.Link {
 func TestEveryNamedLinkIsJudgedByWhatItCarries(t *testing.T) {
 	t.Parallel()
 	const fits, warned, noEndpoint, noAddress = "fits", "warned", "no endpoint", "no address"
-	vipOn := func(link string) string { return doc("Layer2VIPConfig", "name: 10.40.0.10\nlink: "+link) }
+	vipOn := func(link string) string { return configtest.Doc("Layer2VIPConfig", "name: 10.40.0.10\nlink: "+link) }
 	aliasAt := func(path string) string {
-		return doc("LinkAliasConfig", `name: net0`+"\n"+`selector: {match: 'link.bus_path == "`+path+`"'}`)
+		return configtest.Doc("LinkAliasConfig", `name: net0`+"\n"+`selector: {match: 'link.bus_path == "`+path+`"'}`)
 	}
 	for name, tt := range map[string]struct{ interfaces, documents, want string }{
 		"the endpoint on a NIC":               {ipOnEno1, vipOn("eno1"), fits},
@@ -45,20 +46,20 @@ func TestEveryNamedLinkIsJudgedByWhatItCarries(t *testing.T) {
 		"the same in the older form":          {ipOnEno1 + "{interface: eth0, vip: {ip: 10.40.0.10}}", "", noEndpoint},
 		"the same on a VLAN":                  {ipOnEno1 + "{interface: eth0, vlans: [{vlanId: 7, vip: {ip: 10.40.0.10}}]}", "", noEndpoint},
 		"the endpoint on an undefined bond":   {ipOnEno1, vipOn("bond0"), noEndpoint},
-		"the endpoint on half a bond":         {ipOnEno1, vipOn("bond0") + doc("BondConfig", "name: bond0\nlinks: [eno2, eth0]"), warned},
+		"the endpoint on half a bond":         {ipOnEno1, vipOn("bond0") + configtest.Doc("BondConfig", "name: bond0\nlinks: [eno2, eth0]"), warned},
 		"the endpoint on either of two NICs":  {ipOnEno1 + "{interface: eth0, vip: {ip: 10.40.0.10}}, {interface: eno2, vip: {ip: 10.40.0.10}}", "", warned},
 		"the endpoint on a selector's VLAN":   {ipOnEno1 + "{deviceSelector: {busPath: '*.1'}, vlans: [{vlanId: 7}]}", vipOn("eno2.7"), fits},
 		"the endpoint on an alias":            {ipOnEno1, vipOn("net0") + aliasAt("0000:01:00.0"), fits},
 		"the endpoint on an alias of nothing": {ipOnEno1, vipOn("net0") + aliasAt("0000:09:00.0"), noEndpoint},
-		"another VIP":                         {ipOnEno1, doc("Layer2VIPConfig", "name: 10.40.0.9\nlink: eth0"), warned},
-		"a NIC that other machines have":      {ipOnEno1, doc("LinkConfig", "name: eth0\nmtu: 9000"), warned},
-		"Ethernet settings":                   {ipOnEno1, doc("EthernetConfig", "name: eth0"), warned},
-		"a BGP neighbor":                      {ipOnEno1, doc("BGPInstanceConfig", "name: b\nneighbors: [{link: eth0}]"), warned},
+		"another VIP":                         {ipOnEno1, configtest.Doc("Layer2VIPConfig", "name: 10.40.0.9\nlink: eth0"), warned},
+		"a NIC that other machines have":      {ipOnEno1, configtest.Doc("LinkConfig", "name: eth0\nmtu: 9000"), warned},
+		"Ethernet settings":                   {ipOnEno1, configtest.Doc("EthernetConfig", "name: eth0"), warned},
+		"a BGP neighbor":                      {ipOnEno1, configtest.Doc("BGPInstanceConfig", "name: b\nneighbors: [{link: eth0}]"), warned},
 		"a bond's primary":                    {ipOnEno1 + "{interface: b, bond: {interfaces: [eno2], primary: eth0}}", "", warned},
-		"links that Talos makes":              {ipOnEno1, doc("VethConfig", "name: a\npeer: {name: b}") + doc("RoutingRuleConfig", "iifName: b\noifName: kubespan"), fits},
+		"links that Talos makes":              {ipOnEno1, configtest.Doc("VethConfig", "name: a\npeer: {name: b}") + configtest.Doc("RoutingRuleConfig", "iifName: b\noifName: kubespan"), fits},
 		"the address in an empty slot":        {"{deviceSelector: {busPath: '0000:09:*'}, addresses: [10.40.0.11/24]}", "", noAddress},
-		"DHCP only on a missing NIC":          {"", doc("DHCPv4Config", "name: eth0"), noAddress},
-		"DHCP on either of two NICs":          {"", doc("DHCPv4Config", "name: eth0") + doc("DHCPv4Config", "name: eno1"), warned},
+		"DHCP only on a missing NIC":          {"", configtest.Doc("DHCPv4Config", "name: eth0"), noAddress},
+		"DHCP on either of two NICs":          {"", configtest.Doc("DHCPv4Config", "name: eth0") + configtest.Doc("DHCPv4Config", "name: eno1"), warned},
 		"the default DHCP remains":            {"{interface: eth0, dhcp: true}", "", warned},
 	} {
 		warnings, err := controlPlaneWith(t, tt.interfaces, tt.documents).CheckLinks("10.40.0.11", twoNICs())
@@ -87,11 +88,11 @@ func TestOnlyAddressesThatTheMachineWillHaveCanDisplaceItsIP(t *testing.T) {
 		displaces             bool
 	}{
 		"a lease by default":           {"", "", true},
-		"a lease by a document":        {"", doc("DHCPv4Config", "name: eno2"), true},
-		"a lease that a document ends": {"", doc("LinkConfig", "name: eno1"), false},
+		"a lease by a document":        {"", configtest.Doc("DHCPv4Config", "name: eno2"), true},
+		"a lease that a document ends": {"", configtest.Doc("LinkConfig", "name: eno1"), false},
 		"a lease of an ignored NIC":    {"{interface: eno2, ignore: true}", "", false},
-		"a static address":             {"", doc("LinkConfig", "name: eno2\naddresses: [{address: "+lower+"/24}]"), true},
-		"an address of a missing NIC":  {"", doc("LinkConfig", "name: eth0\naddresses: [{address: "+lower+"/24}]"), false},
+		"a static address":             {"", configtest.Doc("LinkConfig", "name: eno2\naddresses: [{address: "+lower+"/24}]"), true},
+		"an address of a missing NIC":  {"", configtest.Doc("LinkConfig", "name: eth0\naddresses: [{address: "+lower+"/24}]"), false},
 	} {
 		warnings, err := controlPlaneWith(t, ipOnEno1+tt.interfaces, tt.documents).CheckLinks("10.40.0.11", present)
 		if err != nil || strings.Contains(strings.Join(warnings, " "), lower) != tt.displaces {
@@ -102,9 +103,9 @@ func TestOnlyAddressesThatTheMachineWillHaveCanDisplaceItsIP(t *testing.T) {
 
 func TestAKubeletWhoseSubnetIsOnAMissingNICGetsAWarning(t *testing.T) {
 	t.Parallel()
-	c := controlPlaneWith(t, ipOnEno1+"{interface: eth0, addresses: [10.50.0.5/24]}", doc("KubeNodeConfig", "nodeIP: {validSubnets: [10.50.0.0/24]}"))
+	c := controlPlaneWith(t, ipOnEno1+"{interface: eth0, addresses: [10.50.0.5/24]}", configtest.Doc("KubeNodeConfig", "nodeIP: {validSubnets: [10.50.0.0/24]}"))
 	warnings, _ := c.CheckLinks("10.40.0.11", twoNICs())
-	contains(t, strings.Join(warnings, " "), "validSubnets")
+	configtest.Contains(t, strings.Join(warnings, " "), "validSubnets")
 }
 
 const staticNode = "ip: 10.20.0.11/24\ngateway: 10.20.0.1\ninterface: eno1\n"
@@ -112,9 +113,11 @@ const staticNode = "ip: 10.20.0.11/24\ngateway: 10.20.0.1\ninterface: eno1\n"
 func TestValidationWarnsIfTalosPrefersAnotherAddress(t *testing.T) {
 	t.Parallel()
 	storage := func(address string) string {
-		return doc("LinkConfig", "name: eno2\naddresses: [{address: "+address+"/24}]")
+		return configtest.Doc("LinkConfig", "name: eno2\naddresses: [{address: "+address+"/24}]")
 	}
-	kubelet := func(subnets string) string { return doc("KubeNodeConfig", "nodeIP: {validSubnets: ["+subnets+"]}") }
+	kubelet := func(subnets string) string {
+		return configtest.Doc("KubeNodeConfig", "nodeIP: {validSubnets: ["+subnets+"]}")
+	}
 	const etcd = "cluster: {etcd: {advertisedSubnets: [10.20.0.0/24]}}\n"
 	for name, tt := range map[string]struct{ version, patch, keys string }{
 		"a lower address":         {"v1.14.1", storage("10.10.0.5"), "KubeNodeConfig advertisedSubnets"},
@@ -134,8 +137,8 @@ func TestValidationWarnsIfTalosPrefersAnotherAddress(t *testing.T) {
 				t.Fatal(found)
 			}
 			wantOne(t, found, inventory.Warning, inventory.RuleConfigAddress, "10.10.0.5")
-			contains(t, found[0].Hint, append(strings.Fields(tt.keys), "10.20.0.0/24")...)
-			contains(t, found[0].File, "p.yaml")
+			configtest.Contains(t, found[0].Hint, append(strings.Fields(tt.keys), "10.20.0.0/24")...)
+			configtest.Contains(t, found[0].File, "p.yaml")
 		})
 	}
 }
@@ -145,16 +148,18 @@ func TestABondWithoutMonitoringGetsOneWarningAtItsPatch(t *testing.T) {
 	device := func(options string) string {
 		return "machine: {network: {interfaces: [{interface: bond1, bond: {interfaces: [a, b], " + options + "}}]}}"
 	}
-	document := func(options string) string { return doc("BondConfig", "name: bond1\nlinks: [a, b]\n"+options) }
+	document := func(options string) string {
+		return configtest.Doc("BondConfig", "name: bond1\nlinks: [a, b]\n"+options)
+	}
 	for patch, want := range map[string]int{
 		device("mode: 802.3ad"): 1, device("mode: 802.3ad, miimon: 100"): 0, document("bondMode: active-backup\nmiimon: 0"): 0,
 		document("bondMode: 802.3ad"): 1, document("bondMode: active-backup"): 1, document("bondMode: active-backup\narpInterval: 100"): 0,
 	} {
 		got := 0
-		for _, f := range patchedSite(t, "v1.14.1", staticNode, patch).check(t) {
+		for _, f := range patchedSite(t, "v1.14.1", staticNode, patch).Check(t) {
 			if strings.Contains(f.Message, "miimon") {
 				got++
-				contains(t, f.File, "p.yaml")
+				configtest.Contains(t, f.File, "p.yaml")
 			}
 		}
 		if got != want {
@@ -165,7 +170,7 @@ func TestABondWithoutMonitoringGetsOneWarningAtItsPatch(t *testing.T) {
 
 func TestMACsOnlyRuleOutNICsThatAreNamedByMAC(t *testing.T) {
 	t.Parallel()
-	alias := doc("LinkAliasConfig", "name: net0\nselector: {match: 'mac(link.permanent_addr) == \""+firstCard+"\"'}")
+	alias := configtest.Doc("LinkAliasConfig", "name: net0\nselector: {match: 'mac(link.permanent_addr) == \""+firstCard+"\"'}")
 	for link, refused := range map[string]bool{
 		"interface: eno1": false, "interface: enx0cc47a5e1020": true, "interface: net0": true,
 		"deviceSelector: {permanentAddr: '" + firstCard + "'}":                 true,

@@ -10,20 +10,20 @@ import (
 
 // Check compares a config with its node, as far as this is possible without the machine. The
 // findings are at the place in the inventory that names the config, and contain none of its keys.
-func (c Config) Check(n inventory.Node) inventory.Findings { return c.checked(n).findings }
+func (c Config) Check(n inventory.Node) inventory.Findings { return c.Checked(n).findings }
 
-func (c Config) checked(n inventory.Node) *checker {
+func (c Config) Checked(n inventory.Node) *checker {
 	k := &checker{Config: c, node: n}
-	k.version, k.versionKnown = parseVersion(n.TalosVersion)
+	k.version, k.versionKnown = ParseVersion(n.TalosVersion)
 	for _, check := range checks {
 		check(k)
 	}
 	return k
 }
 
-// installable reports whether a node's config needs a disk and an installer. A node with a node ID is never
+// Installable reports whether a node's config needs a disk and an installer. A node with a node ID is never
 // installed, and `talosctl cluster create` gives containers neither.
-func installable(n inventory.Node) bool { return n.NodeID == "" }
+func Installable(n inventory.Node) bool { return n.NodeID == "" }
 
 var checks = []func(*checker){
 	(*checker).machineType, (*checker).hostname, (*checker).installDisk, (*checker).inventoryDisk, (*checker).image, (*checker).imageVersions,
@@ -38,30 +38,30 @@ var checks = []func(*checker){
 type checker struct {
 	Config
 	node         inventory.Node
-	version      version // the node's version of Talos
+	version      Version // the node's version of Talos
 	versionKnown bool
 	findings     inventory.Findings
 	// causes has what a finding is about, by its index. fatal has the indexes of those of foretell.
-	causes map[int]cause
+	causes map[int]Cause
 	fatal  []int
 }
 
-// cause identifies a finding across configs. Its message cannot, because it may name a patch and hides secret data.
-type cause struct {
+// Cause identifies a finding across configs. Its message cannot, because it may name a patch and hides secret data.
+type Cause struct {
 	rule         inventory.Rule
 	kind, values string
 }
 
 func (k *checker) addFinding(f inventory.Finding, kind string, values ...any) {
 	if k.causes == nil {
-		k.causes = map[int]cause{}
+		k.causes = map[int]Cause{}
 	}
 
-	k.causes[len(k.findings)] = cause{f.Rule, kind, fmt.Sprintln(values...)}
+	k.causes[len(k.findings)] = Cause{f.Rule, kind, fmt.Sprintln(values...)}
 	k.findings = append(k.findings, f)
 }
 
-func (k *checker) listErrors() (causes []cause) {
+func (k *checker) ListErrors() (causes []Cause) {
 	for i, f := range k.findings {
 		if f.Severity == inventory.Error {
 			causes = append(causes, k.causes[i])
@@ -86,13 +86,13 @@ func (k *checker) foretell(rule inventory.Rule, hint, format string, args ...any
 }
 
 func (k *checker) report(severity inventory.Severity, rule inventory.Rule, hint, format string, args ...any) {
-	message := fmt.Sprintf("the machine config of %s ", k.node.ID()) + k.of().recipe.withoutSecretData(fmt.Sprintf(format, args...))
-	k.addFinding(findingAt(k.node, "machineConfig", severity, rule, message, k.of().recipe.withoutSecretData(hint)), format, args...)
+	message := fmt.Sprintf("the machine config of %s ", k.node.ID()) + k.Of().Recipe.withoutSecretData(fmt.Sprintf(format, args...))
+	k.addFinding(findingAt(k.node, "machineConfig", severity, rule, message, k.Of().Recipe.withoutSecretData(hint)), format, args...)
 }
 
 // atLeast reports whether the node gets this minor version of Talos or a newer one.
 func (k *checker) atLeast(minor int) bool {
-	return k.versionKnown && !k.version.less(version{1, minor, 0})
+	return k.versionKnown && !k.version.Less(Version{1, minor, 0})
 }
 
 // machineType requires machine.type. Talos accepts a config without the v1alpha1 document, and then
@@ -120,7 +120,7 @@ func (k *checker) hostname() {
 }
 
 func (k *checker) installDisk() {
-	if !installable(k.node) {
+	if !Installable(k.node) {
 		return
 	}
 	i := k.Install()
@@ -128,7 +128,7 @@ func (k *checker) installDisk() {
 		k.fail(inventory.RuleConfigDisk, "set machine.install, or with Talos 1.14 an UnattendedInstallConfig", "installs nothing: the node would run from memory")
 		return
 	}
-	if r := k.of().recipe; i.bothForms && r != nil && len(r.parts) > 1 { // Talos' verdict names the patch
+	if r := k.Of().Recipe; i.bothForms && r != nil && len(r.Parts) > 1 { // Talos' verdict names the patch
 		return
 	}
 	if i.Match != "" && k.versionKnown && !k.atLeast(14) {
@@ -144,13 +144,13 @@ func (k *checker) installDisk() {
 // installation expects this too.
 func (k *checker) image() {
 	hint := "fix machine.install.image, or talosVersion and schematicID"
-	if k.hasKind(unattendedKind) {
-		hint = "fix installer.image of " + unattendedKind + ", or talosVersion and schematicID"
+	if k.HasKind(UnattendedKind) {
+		hint = "fix installer.image of " + UnattendedKind + ", or talosVersion and schematicID"
 	}
 	i := k.Install()
 	wanted := InstallerImage(k.node.TalosVersion, k.node.SchematicID, k.node.SecureBoot)
 	switch {
-	case !i.Given || !installable(k.node) || k.node.TalosVersion == "":
+	case !i.Given || !Installable(k.node) || k.node.TalosVersion == "":
 		return
 	case i.Image == "" && i.Match != "":
 		return // Talos installs the version that was booted
@@ -160,7 +160,7 @@ func (k *checker) image() {
 		}
 		return
 	}
-	image, isInstaller := parseImage(i.Image)
+	image, isInstaller := ParseImage(i.Image)
 	if !isInstaller {
 		k.warn(inventory.RuleConfigImage, "the inventory's image is "+wanted, "installs %s, whose name is not that of a Talos installer: version and schematic cannot be compared", i.Image)
 		return
@@ -176,18 +176,18 @@ func (k *checker) image() {
 }
 
 func (k *checker) imageVersion(image installerImage, hint string) {
-	switch _, isVersion := parseVersion(image.tag); {
-	case image.tag == k.node.TalosVersion, image.schematic == "" && !image.release && strings.HasPrefix(image.tag, k.node.TalosVersion+"-"): // a build of one's own
+	switch _, isVersion := ParseVersion(image.Tag); {
+	case image.Tag == k.node.TalosVersion, image.Schematic == "" && !image.Release && strings.HasPrefix(image.Tag, k.node.TalosVersion+"-"): // a build of one's own
 	case !isVersion:
 		k.fail(inventory.RuleConfigImage, "use the tag "+k.node.TalosVersion, "installs %s, whose tag is not a version: its content may change", k.Install().Image)
 	default:
-		k.fail(inventory.RuleConfigImage, hint, "installs Talos %s, but talosVersion is %s (%s)", image.tag, k.node.TalosVersion, k.node.Origin("talosVersion"))
+		k.fail(inventory.RuleConfigImage, hint, "installs Talos %s, but talosVersion is %s (%s)", image.Tag, k.node.TalosVersion, k.node.Origin("talosVersion"))
 	}
 }
 
 func (k *checker) imageSchematic(image installerImage, wanted, hint string) {
-	id := image.schematic
-	if image.release {
+	id := image.Schematic
+	if image.Release {
 		id = schematic.Vanilla
 		if k.atLeast(14) {
 			k.fail(inventory.RuleConfigImage, "use "+wanted, "installs %s, which is no longer published since Talos 1.14", k.Install().Image)
@@ -238,7 +238,7 @@ func (k *checker) twoDeliveries() {
 // authority checks the certificate of the authority. Without a valid one, nobody can log in to the
 // node. Talos itself reports a missing one.
 func (k *checker) authority() {
-	if k.of().facts.machineCA != "" && k.machineCA() == "" {
+	if k.Of().Facts.machineCA != "" && k.machineCA() == "" {
 		k.fail(inventory.RuleConfigPKI, "copy it from the cluster's secrets.yaml", "has a machine.ca.crt that is not a valid certificate")
 	}
 }

@@ -9,38 +9,39 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
 // patchedCluster has a node for each role, at 10.20.0.11 and up. All get the patch p.yaml.
-func patchedCluster(t *testing.T, defaults, patch string, roles ...string) site {
+func patchedCluster(t *testing.T, defaults, patch string, roles ...string) configtest.Site {
 	t.Helper()
-	secrets, err := bundle()
+	secrets, err := configtest.Bundle()
 	if err != nil {
 		t.Fatal(err)
 	}
 	files := map[string]string{
 		"secrets.yaml": secrets, "p.yaml": patch,
-		"nodes/k8s/_defaults.yaml": "talosVersion: v1.14.1\nversionContract: v1.14\nkubernetesVersion: v1.36.3\nschematicID: " + vanilla +
+		"nodes/k8s/_defaults.yaml": "talosVersion: v1.14.1\nversionContract: v1.14\nkubernetesVersion: v1.36.3\nschematicID: " + configtest.Vanilla +
 			"\nsecretsBundle: ../../secrets.yaml\nclusterEndpoint: https://10.20.0.10:6443\ninstallDisk: /dev/sda\nconfigPatches: [../../p.yaml]\n" + defaults,
 	}
 	for i, role := range roles {
 		files[fmt.Sprintf("nodes/k8s/n%d.yaml", i+1)] = fmt.Sprintf("labels: {role: %s}\nip: 10.20.0.%d/24\n", role, 11+i)
 	}
-	return newSite(t, files)
+	return configtest.NewSite(t, files)
 }
 
 const staticNetwork, leasedNetwork = "gateway: 10.20.0.1\ninterface: eth0\n", "networkFrom: patches\n"
 
 func admit(name, ports, ingress string) string {
-	return doc("NetworkRuleConfig", fmt.Sprintf("name: %s\nportSelector: {ports: [%s], protocol: tcp}\ningress: [%s]", name, ports, ingress))
+	return configtest.Doc("NetworkRuleConfig", fmt.Sprintf("name: %s\nportSelector: {ports: [%s], protocol: tcp}\ningress: [%s]", name, ports, ingress))
 }
 
 func TestAFirewallIsCheckedAgainstTheOtherNodes(t *testing.T) {
 	t.Parallel()
 	const nodes, elsewhere = "{subnet: 10.20.0.0/24}", "{subnet: 10.30.0.0/24}"
-	block := doc("NetworkDefaultActionConfig", "ingress: block")
+	block := configtest.Doc("NetworkDefaultActionConfig", "ingress: block")
 	apis := block + admit("apis", "50000-50001, 6443, 10250", nodes)
 	three := []string{"controlplane", "controlplane", "worker"}
 	for name, tc := range map[string]struct {
@@ -60,7 +61,7 @@ func TestAFirewallIsCheckedAgainstTheOtherNodes(t *testing.T) {
 		"trustd without workers":    {staticNetwork, admit("trustd", "50001", elsewhere), three[:2], nil, nil},
 		"only a load balancer":      {staticNetwork, admit("api", "6443", elsewhere), three, nil, []string{"n1:6443", "n2:6443"}},
 		"no API server":             {staticNetwork, block + admit("a", "50000-50001, 10250", nodes), []string{"controlplane", "worker"}, []string{"n1:6443"}, nil},
-		"KubeSpan is trusted":       {staticNetwork, block + admit("apid", "50000", nodes) + doc("KubeSpanConfig", "enabled: true"), three, nil, nil},
+		"KubeSpan is trusted":       {staticNetwork, block + admit("apid", "50000", nodes) + configtest.Doc("KubeSpanConfig", "enabled: true"), three, nil, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -81,10 +82,10 @@ func TestAFirewallIsCheckedAgainstTheOtherNodes(t *testing.T) {
 
 func TestAChangeIsJudgedByValidationAndByWhatTheNodeRuns(t *testing.T) {
 	t.Parallel()
-	kubelet := doc("KubeNodeConfig", "nodeIP: {validSubnets: [10.30.0.0/24]}")
-	taint, role := doc("KubeNodeConfig", "taints: {gpu: 'true:NoSchedule'}"), doc("KubeNodeConfig", "labels: {node-role.kubernetes.io/worker: ''}")
+	kubelet := configtest.Doc("KubeNodeConfig", "nodeIP: {validSubnets: [10.30.0.0/24]}")
+	taint, role := configtest.Doc("KubeNodeConfig", "taints: {gpu: 'true:NoSchedule'}"), configtest.Doc("KubeNodeConfig", "labels: {node-role.kubernetes.io/worker: ''}")
 	proxy := func(except string) string {
-		return doc("EnvironmentConfig", "variables: {https_proxy: 'http://proxy.example', no_proxy: '"+except+"'}")
+		return configtest.Doc("EnvironmentConfig", "variables: {https_proxy: 'http://proxy.example', no_proxy: '"+except+"'}")
 	}
 	const sysctl = "---\nmachine: {sysctls: {vm.a: '1'}}\n"
 	for name, tc := range map[string]struct {
@@ -92,17 +93,17 @@ func TestAChangeIsJudgedByValidationAndByWhatTheNodeRuns(t *testing.T) {
 		errors, warns []inventory.Rule
 	}{
 		"a sysctl":                     {gets: sysctl},
-		"another hostname":             {gets: doc("HostnameConfig", "hostname: n1"), errors: []inventory.Rule{inventory.RuleConfigHostname}},
+		"another hostname":             {gets: configtest.Doc("HostnameConfig", "hostname: n1"), errors: []inventory.Rule{inventory.RuleConfigHostname}},
 		"a file without op":            {gets: "machine: {files: [{path: /var/a, content: x}]}", errors: []inventory.Rule{inventory.RuleConfigCreate}},
 		"a firewall":                   {gets: admit("kubelet", "10250", "{subnet: 10.30.0.0/24}"), errors: []inventory.Rule{inventory.RuleConfigFirewall}},
-		"an installer":                 {gets: doc("UnattendedInstallConfig", "installer: {image: example.net/installer:latest}")},
+		"an installer":                 {gets: configtest.Doc("UnattendedInstallConfig", "installer: {image: example.net/installer:latest}")},
 		"a kubelet without an address": {gets: kubelet, errors: []inventory.Rule{inventory.RuleConfigAddress}},
 		"which works there":            {runs: kubelet, gets: kubelet + sysctl},
-		"only negations":               {gets: doc("KubeNodeConfig", "nodeIP: {validSubnets: ['!192.168.0.0/16']}"), errors: []inventory.Rule{inventory.RuleConfigAddress}},
+		"only negations":               {gets: configtest.Doc("KubeNodeConfig", "nodeIP: {validSubnets: ['!192.168.0.0/16']}"), errors: []inventory.Rule{inventory.RuleConfigAddress}},
 		"a proxy for all":              {gets: proxy("localhost"), errors: []inventory.Rule{inventory.RuleConfigAddress, inventory.RuleConfigAddress}},
 		"a proxy that relays":          {runs: proxy("localhost"), gets: proxy("localhost") + sysctl},
 		"a proxy for names":            {gets: proxy("0.0.0.0/0")},
-		"a label in a flag":            {gets: doc("KubeletConfig", "extraArgs: {node-labels: 'a=b,node-role.kubernetes.io/worker='}"), errors: []inventory.Rule{inventory.RuleConfigRestricted}},
+		"a label in a flag":            {gets: configtest.Doc("KubeletConfig", "extraArgs: {node-labels: 'a=b,node-role.kubernetes.io/worker='}"), errors: []inventory.Rule{inventory.RuleConfigRestricted}},
 		"a restricted label":           {gets: role, warns: []inventory.Rule{inventory.RuleConfigRestricted}},
 		"a new taint":                  {gets: taint, warns: []inventory.Rule{inventory.RuleConfigRestricted}},
 		"a taint goes":                 {runs: taint, warns: []inventory.Rule{inventory.RuleConfigRestricted}},
@@ -111,18 +112,18 @@ func TestAChangeIsJudgedByValidationAndByWhatTheNodeRuns(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := patchedCluster(t, staticNetwork, tc.runs, "controlplane", "worker")
-			nodes := s.nodes(t)
+			nodes := s.Nodes(t)
 			peers := make([]machineconfig.Peer, 0, len(nodes))
 			var running machineconfig.Config
 			for _, n := range nodes {
 				var err error
-				if running, _, err = s.source.Read(n); err != nil {
+				if running, _, err = s.Source.Read(n); err != nil {
 					t.Fatal(err)
 				}
 				peers = append(peers, running.Peer(n))
 			}
-			write(t, s.dir+"/p.yaml", tc.gets)
-			found, err := s.source.CheckChange(nodes[1], running, func() []machineconfig.Peer { return peers })
+			configtest.Write(t, s.Dir+"/p.yaml", tc.gets)
+			found, err := s.Source.CheckChange(nodes[1], running, func() []machineconfig.Peer { return peers })
 			got := map[inventory.Severity][]inventory.Rule{}
 			for _, f := range found {
 				got[f.Severity] = append(got[f.Severity], f.Rule)

@@ -101,55 +101,55 @@ type sections struct {
 func (s *sections) read(kind string, d *yaml.Node) {
 	s.readAuditPolicy(kind, d)
 	switch kind {
-	case mainKind:
-		s.oldServer = isSet(find(d, "cluster", "apiServer"))
+	case MainKind:
+		s.oldServer = isSet(Find(d, "cluster", "apiServer"))
 		for _, one := range dependencies {
-			if key := one.needs.key; key != "" && isSet(find(d, strings.Split(key, ".")...)) {
+			if key := one.needs.key; key != "" && isSet(Find(d, strings.Split(key, ".")...)) {
 				s.keys = append(s.keys, key)
 			}
 		}
 	case authorizers.kind:
-		s.authorizerTypes = append(s.authorizerTypes, scalar(d, "type"))
+		s.authorizerTypes = append(s.authorizerTypes, Scalar(d, "type"))
 	case serverDocument.kind:
-		probes := scalar(d, "startupProbes")
-		s.probesOff = probes != "" && !isTrue(probes)
+		probes := Scalar(d, "startupProbes")
+		s.probesOff = probes != "" && !IsTrue(probes)
 	case authentication.kind:
-		anonymous := find(d, "configuration", "anonymous")
-		paths := findAll(anonymous, "conditions", "path")
+		anonymous := Find(d, "configuration", "anonymous")
+		paths := FindAll(anonymous, "conditions", "path")
 		allows := func(path string) bool {
 			return len(paths) == 0 || slices.ContainsFunc(paths, func(p *yaml.Node) bool { return p.Value == path })
 		}
 		s.statesAnonymous = isSet(anonymous)
-		s.conditionsDisabled = len(paths) > 0 && !isTrue(scalar(anonymous, "enabled"))
-		s.probesDenied = s.statesAnonymous && (!isTrue(scalar(anonymous, "enabled")) || !allows("/livez") || !allows("/readyz"))
+		s.conditionsDisabled = len(paths) > 0 && !IsTrue(Scalar(anonymous, "enabled"))
+		s.probesDenied = s.statesAnonymous && (!IsTrue(Scalar(anonymous, "enabled")) || !allows("/livez") || !allows("/readyz"))
 	}
 }
 
 func isSet(value *yaml.Node) bool {
-	return value != nil && (value.Kind != yaml.ScalarNode || scalar(value) != "")
+	return value != nil && (value.Kind != yaml.ScalarNode || Scalar(value) != "")
 }
 
 func (k *checker) hasSection(s section) bool {
-	return k.hasKind(s.kind) || slices.Contains(k.of().facts.late.sections.keys, s.key)
+	return k.HasKind(s.kind) || slices.Contains(k.Of().Facts.late.sections.keys, s.key)
 }
 
 func (k *checker) hasNetworkDocuments() bool {
-	return k.hasKind(documentsMark) || k.hasKind(flannelKind)
+	return k.HasKind(documentsMark) || k.HasKind(flannelKind)
 }
 
 // usesServerDocument is false where Talos rejects the document. The remedy for that is the old form.
 func usesServerDocument(k *checker) bool {
-	return k.ControlPlane() && k.hasSection(serverDocument) && !k.of().facts.late.sections.oldServer && (k.atLeast(14) || !k.versionKnown)
+	return k.ControlPlane() && k.hasSection(serverDocument) && !k.Of().Facts.late.sections.oldServer && (k.atLeast(14) || !k.versionKnown)
 }
 
 func refusesProbes(k *checker) bool {
-	s := k.of().facts.late.sections
+	s := k.Of().Facts.late.sections
 	return s.probesDenied && !s.probesOff && !s.conditionsDisabled
 }
 
 func lacksAuthorizer(kind string) func(*checker) bool {
 	return func(k *checker) bool {
-		types := k.of().facts.late.sections.authorizerTypes
+		types := k.Of().Facts.late.sections.authorizerTypes
 		return len(types) > 0 && !slices.Contains(types, kind)
 	}
 }
@@ -173,14 +173,14 @@ func (k *checker) dependencies() {
 
 // mayHaveMovedSections reports whether a document of a newer Talos may replace a section, as EtcdCAConfig did in 1.15.
 func (k *checker) mayHaveMovedSections() bool {
-	return k.atLeast(newestKnown+1) && slices.ContainsFunc(k.Kinds(), func(kind string) bool { return !isKnown(kind) })
+	return k.atLeast(NewestKnown+1) && slices.ContainsFunc(k.Kinds(), func(kind string) bool { return !IsKnown(kind) })
 }
 
 // moveLastFinding moves a finding to the last patch with an entry that matches. Earlier functions have priority.
-func (k *checker) moveLastFinding(matches ...func(entry) bool) {
-	r, last := k.of().recipe, &k.findings[len(k.findings)-1]
+func (k *checker) moveLastFinding(matches ...func(Entry) bool) {
+	r, last := k.Of().Recipe, &k.findings[len(k.findings)-1]
 	for i := 0; r != nil && i < len(matches); i++ {
-		if o, found := originOf(r.parts[1:], matches[i]); found {
+		if o, found := originOf(r.Parts[1:], matches[i]); found {
 			*last = o.locate(*last)
 			return
 		}
@@ -188,12 +188,12 @@ func (k *checker) moveLastFinding(matches ...func(entry) bool) {
 }
 
 // beginsAt reports whether an entry is the kind of the section, its key, or the deletion of a key above it.
-func (s section) beginsAt(e entry) bool {
-	if s.key == "" || e.kind != mainKind || !e.isKey {
-		return s.kind != "" && at(s.kind, "kind").isKeyOf(e)
+func (s section) beginsAt(e Entry) bool {
+	if s.key == "" || e.Kind != MainKind || !e.IsKey {
+		return s.kind != "" && At(s.kind, "kind").isKeyOf(e)
 	}
-	key := at(mainKind, s.key)
-	return key.isKeyOf(e) || e.last() == "$patch" && place{mainKind, e.path[:len(e.path)-1]}.contains(key)
+	key := At(MainKind, s.key)
+	return key.isKeyOf(e) || e.Last() == "$patch" && Place{MainKind, e.Path[:len(e.Path)-1]}.Contains(key)
 }
 
 func (d dependency) describe() string {

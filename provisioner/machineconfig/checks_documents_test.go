@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -18,28 +19,28 @@ func contentOf(t *testing.T, file string) string {
 	return string(text)
 }
 
-func deleted(kind string) string { return doc(kind, "$patch: delete") }
+func deleted(kind string) string { return configtest.Doc(kind, "$patch: delete") }
 
 // movedServer has the API server of the contract v1.13 as a document.
-var movedServer = "cluster: {apiServer: {$patch: delete}}\n" + doc("KubeAPIServerConfig", "image: registry.k8s.io/kube-apiserver:v1.36.3")
+var movedServer = "cluster: {apiServer: {$patch: delete}}\n" + configtest.Doc("KubeAPIServerConfig", "image: registry.k8s.io/kube-apiserver:v1.36.3")
 
 // siteOn114 has one node on Talos 1.14 with the config of a contract.
-func siteOn114(t *testing.T, contract, role, patch string) site {
+func siteOn114(t *testing.T, contract, role, patch string) configtest.Site {
 	t.Helper()
 	s := patchedSite(t, "v1.14.1", "labels: {role: "+role+"}\n", patch)
-	file := s.dir + "/nodes/k8s/n1.yaml"
-	write(t, file, strings.Replace(contentOf(t, file), "versionContract: v1.14", "versionContract: "+contract, 1))
+	file := s.Dir + "/nodes/k8s/n1.yaml"
+	configtest.Write(t, file, strings.Replace(contentOf(t, file), "versionContract: v1.14", "versionContract: "+contract, 1))
 	return s
 }
 
 func TestAMissingDocumentIsPrintedReadyToPaste(t *testing.T) {
 	t.Parallel()
-	authentication := doc("KubeAuthenticationConfig", "configuration: {anonymous: {enabled: true}}")
+	authentication := configtest.Doc("KubeAuthenticationConfig", "configuration: {anonymous: {enabled: true}}")
 	authorizer := func(kind string) string {
-		return doc("KubeAuthorizerConfig", "name: "+strings.ToLower(kind)+"\ntype: "+kind)
+		return configtest.Doc("KubeAuthorizerConfig", "name: "+strings.ToLower(kind)+"\ntype: "+kind)
 	}
 	anonymous := func(value string) string {
-		return doc("KubeAuthenticationConfig", "configuration: {anonymous: "+value+"}")
+		return configtest.Doc("KubeAuthenticationConfig", "configuration: {anonymous: "+value+"}")
 	}
 	for name, tc := range map[string]struct {
 		contract, role, patch string
@@ -75,9 +76,9 @@ func TestAMissingDocumentIsPrintedReadyToPaste(t *testing.T) {
 				_, text, _ := strings.Cut(f.Hint, ":\n\n")
 				pasted = append(pasted, text)
 			}
-			file := s.dir + "/nodes/k8s/n1.yaml"
-			write(t, s.dir+"/q.yaml", strings.Join(pasted, "---\n"))
-			write(t, file, strings.Replace(contentOf(t, file), "../../p.yaml", "../../p.yaml, ../../q.yaml", 1))
+			file := s.Dir + "/nodes/k8s/n1.yaml"
+			configtest.Write(t, s.Dir+"/q.yaml", strings.Join(pasted, "---\n"))
+			configtest.Write(t, file, strings.Replace(contentOf(t, file), "../../p.yaml", "../../p.yaml, ../../q.yaml", 1))
 			for _, f := range ownFindings(t, s) {
 				if f.Rule != inventory.RuleConfigOverridden { // the pasted document restores what the case deletes
 					t.Errorf("after pasting: %s", f)
@@ -122,7 +123,7 @@ func TestADocumentOfANewerTalosMayReplaceASection(t *testing.T) {
 		return strings.Contains(config.Check(inventory.Node{TalosVersion: "v1.16.0"}).String(), "cluster.etcd.ca")
 	}
 
-	if !lacksEtcdCA(withoutEtcd) || lacksEtcdCA(withoutEtcd+doc("EtcdPKIConfig", "ca: a")) {
+	if !lacksEtcdCA(withoutEtcd) || lacksEtcdCA(withoutEtcd+configtest.Doc("EtcdPKIConfig", "ca: a")) {
 		t.Error("only the config without an unknown document lacks the CA of etcd")
 	}
 }
@@ -137,9 +138,9 @@ func TestTalos113HasDefaultsForTheNetworkSection(t *testing.T) {
 func TestARunningNodeDoesNotGetAnAPIServerThatCannotStart(t *testing.T) {
 	t.Parallel()
 	s := siteOn114(t, "v1.13", "controlplane", "")
-	running := s.render(t)
-	write(t, s.dir+"/p.yaml", movedServer)
-	if found, err := s.source.CheckChange(s.one(t), running, nil); err != nil || found.Count(inventory.Error) != 2 {
+	running := s.Render(t)
+	configtest.Write(t, s.Dir+"/p.yaml", movedServer)
+	if found, err := s.Source.CheckChange(s.One(t), running, nil); err != nil || found.Count(inventory.Error) != 2 {
 		t.Errorf("error %v, findings:\n%s", err, found)
 	}
 }

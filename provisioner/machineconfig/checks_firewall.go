@@ -28,19 +28,19 @@ type firewallRule struct {
 
 func (f *firewall) read(kind string, d *yaml.Node) {
 	switch kind {
-	case mainKind:
-		f.kubeSpan = f.kubeSpan || isTrue(scalar(d, "machine", "network", "kubespan", "enabled"))
+	case MainKind:
+		f.kubeSpan = f.kubeSpan || IsTrue(Scalar(d, "machine", "network", "kubespan", "enabled"))
 	case "KubeSpanConfig":
-		f.kubeSpan = f.kubeSpan || isTrue(scalar(d, "enabled"))
+		f.kubeSpan = f.kubeSpan || IsTrue(Scalar(d, "enabled"))
 	case "NetworkDefaultActionConfig":
-		f.blocks = scalar(d, "ingress") == "block"
+		f.blocks = Scalar(d, "ingress") == "block"
 	case "NetworkRuleConfig":
-		if scalar(d, "portSelector", "protocol") != "tcp" {
+		if Scalar(d, "portSelector", "protocol") != "tcp" {
 			return
 		}
-		rule := firewallRule{subnets: prefixesOf(findAll(d, "ingress", "subnet")), except: prefixesOf(findAll(d, "ingress", "except"))}
-		for _, ports := range findAll(d, "portSelector", "ports") {
-			rule.ports = append(rule.ports, portRange(scalar(ports)))
+		rule := firewallRule{subnets: prefixesOf(FindAll(d, "ingress", "subnet")), except: prefixesOf(FindAll(d, "ingress", "except"))}
+		for _, ports := range FindAll(d, "portSelector", "ports") {
+			rule.ports = append(rule.ports, portRange(Scalar(ports)))
 		}
 		f.rules = append(f.rules, rule)
 	}
@@ -49,7 +49,7 @@ func (f *firewall) read(kind string, d *yaml.Node) {
 // prefixesOf leaves out what is no subnet, which Talos reports.
 func prefixesOf(nodes []*yaml.Node) (prefixes []netip.Prefix) {
 	for _, n := range nodes {
-		if prefix, err := netip.ParsePrefix(scalar(n)); err == nil {
+		if prefix, err := netip.ParsePrefix(Scalar(n)); err == nil {
 			prefixes = append(prefixes, prefix)
 		}
 	}
@@ -91,7 +91,7 @@ func (f firewall) admitsFrom(port int, source netip.Addr) bool {
 // RestrictsPort reports whether a firewall rule names a TCP port, and keeps some address from it. A port that only the default
 // action closes may have been forgotten.
 func (c Config) RestrictsPort(port int) bool {
-	f := c.of().facts.late.firewall
+	f := c.Of().Facts.late.firewall
 	admitsAll := func(rule firewallRule) bool {
 		return len(rule.except) == 0 && slices.ContainsFunc(rule.subnets, func(p netip.Prefix) bool { return p.Bits() == 0 })
 	}
@@ -105,8 +105,8 @@ func (r firewallRule) names(port int) bool {
 
 // firewall cannot tell whether a subnet contains the controller, because validation runs on any host.
 func (k *checker) firewall() {
-	f, report := k.of().facts.late.firewall, k.fail
-	if f.kubeSpan || k.hasKind("SideroLinkConfig") {
+	f, report := k.Of().Facts.late.firewall, k.fail
+	if f.kubeSpan || k.HasKind("SideroLinkConfig") {
 		report = k.warn // the node answers on that link
 	}
 	if !f.admitsAnybody(constants.ApidPort) {
@@ -126,9 +126,9 @@ type Peer struct {
 
 // Peer returns the node that has this config, as a peer of others.
 func (c Config) Peer(n inventory.Node) Peer {
-	l := c.of().facts.links
+	l := c.Of().Facts.Links
 	p := Peer{name: n.Name, controlPlane: c.ControlPlane(), addresses: c.Addresses()}
-	p.complete = len(p.addresses) > 0 && l.leases == 0 && l.documented
+	p.complete = len(p.addresses) > 0 && l.Leases == 0 && l.documented
 	if ip, err := netip.ParseAddr(n.IP); err == nil && !slices.Contains(p.addresses, ip) {
 		p.addresses, p.complete = append(p.addresses, ip), false
 	}
@@ -166,7 +166,7 @@ type exposure struct {
 }
 
 func (c Config) exposure() exposure {
-	late := c.of().facts.late
+	late := c.Of().Facts.late
 	return exposure{late.firewall, c.ControlPlane(), late.apiServerPort}
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -76,8 +77,8 @@ func TestTheNewNameOfAFlagIsRefusedForAnOlderEtcd(t *testing.T) {
 
 func TestAFlagOfACompleteConfigIsReportedInThatFile(t *testing.T) {
 	t.Parallel()
-	config := string(siteOn114(t, "v1.13", "controlplane", "cluster: {controllerManager: {extraArgs: {node-cidr-mask-size: '23'}}}\n").render(t).Data())
-	s := newSite(t, map[string]string{"whole.yaml": config, "nodes/k8s/n1.yaml": "talosVersion: v1.14.1\nschematicID: " + vanilla + "\nmachineConfig: ../../whole.yaml\n"})
+	config := string(siteOn114(t, "v1.13", "controlplane", "cluster: {controllerManager: {extraArgs: {node-cidr-mask-size: '23'}}}\n").Render(t).Data())
+	s := configtest.NewSite(t, map[string]string{"whole.yaml": config, "nodes/k8s/n1.yaml": "talosVersion: v1.14.1\nschematicID: " + configtest.Vanilla + "\nmachineConfig: ../../whole.yaml\n"})
 	found := ownFindings(t, s)
 	wantOne(t, found, inventory.Error, inventory.RuleConfigTalos, "node-cidr-mask-size")
 	before, _, _ := strings.Cut(config, "node-cidr-mask-size")
@@ -87,7 +88,7 @@ func TestAFlagOfACompleteConfigIsReportedInThatFile(t *testing.T) {
 }
 
 // legacySiteOn has one node with a config of the contract v1.13.
-func legacySiteOn(t *testing.T, version, role, patch string) site {
+func legacySiteOn(t *testing.T, version, role, patch string) configtest.Site {
 	t.Helper()
 	if version == "v1.14.1" {
 		return siteOn114(t, "v1.13", role, patch)
@@ -109,7 +110,7 @@ func TestTheFlagsInDocumentsAreCheckedToo(t *testing.T) {
 	} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			found := ownFindings(t, siteOn114(t, "v1.14", "controlplane", doc(kind, "extraArgs: {"+flag+": '23'}")))
+			found := ownFindings(t, siteOn114(t, "v1.14", "controlplane", configtest.Doc(kind, "extraArgs: {"+flag+": '23'}")))
 			wantOne(t, found, inventory.Error, inventory.RuleConfigTalos, flag, kind)
 		})
 	}
@@ -118,10 +119,10 @@ func TestTheFlagsInDocumentsAreCheckedToo(t *testing.T) {
 func TestTheFlagsOfAComponentThatDoesNotRunAreNotChecked(t *testing.T) {
 	t.Parallel()
 	const flag = "cluster: {scheduler: {extraArgs: {config: x}}}\n"
-	for name, s := range map[string]site{
+	for name, s := range map[string]configtest.Site{
 		"a worker":            siteOn114(t, "v1.13", "worker", flag),
 		"disabled in a key":   siteOn114(t, "v1.13", "controlplane", flag+"machine: {controlPlane: {scheduler: {disabled: true}}}\n"),
-		"a disabled document": siteOn114(t, "v1.14", "controlplane", doc("KubeSchedulerConfig", "enabled: false\nextraArgs: {config: x}")),
+		"a disabled document": siteOn114(t, "v1.14", "controlplane", configtest.Doc("KubeSchedulerConfig", "enabled: false\nextraArgs: {config: x}")),
 		"an older etcd":       siteOn114(t, "v1.14", "controlplane", "cluster: {etcd: {image: 'registry.k8s.io/etcd:v3.6.12', extraArgs: {experimental-memory-mlock: 'true'}}}\n"),
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -22,22 +22,22 @@ type ipv6Use struct {
 func (u *ipv6Use) read(kind string, d *yaml.Node) {
 	sysctls := func(params *yaml.Node) map[string]string {
 		found := map[string]string{}
-		for _, key := range keysOf(params) {
+		for _, key := range KeysOf(params) {
 			if name := strings.ReplaceAll(key, "/", "."); name == allIPv6Off || name == loopbackIPv6Off { // Talos takes both separators
-				found[name] = scalar(params, key)
+				found[name] = Scalar(params, key)
 			}
 		}
 		return found
 	}
 	switch kind {
-	case mainKind:
-		u.keys = sysctls(find(d, "machine", "sysctls"))
+	case MainKind:
+		u.keys = sysctls(Find(d, "machine", "sysctls"))
 	case "SysctlConfig":
-		u.document = sysctls(find(d, "params"))
+		u.document = sysctls(Find(d, "params"))
 	case "SideroLinkConfig":
 		u.tunnel = "SideroLink"
 	}
-	if isTrue(scalar(d, "machine", "network", "kubespan", "enabled")) || kind == "KubeSpanConfig" && isTrue(scalar(d, "enabled")) {
+	if IsTrue(Scalar(d, "machine", "network", "kubespan", "enabled")) || kind == "KubeSpanConfig" && IsTrue(Scalar(d, "enabled")) {
 		u.tunnel = "KubeSpan"
 	}
 }
@@ -45,7 +45,7 @@ func (u *ipv6Use) read(kind string, d *yaml.Node) {
 // disabledIPv6 warns where a node uses IPv6. Talos' /etc/hosts has ::1 for localhost (controllers/network/etcfile.go), by
 // which a control plane reaches its own API server and etcd.
 func (k *checker) disabledIPv6() {
-	use, sysctls := k.of().facts.late.ipv6, map[string]string{}
+	use, sysctls := k.Of().Facts.late.ipv6, map[string]string{}
 	maps.Copy(sysctls, use.keys)
 	maps.Copy(sysctls, use.document)
 	var harm string
@@ -63,11 +63,11 @@ func (k *checker) disabledIPv6() {
 		return
 	}
 	k.warn(inventory.RuleConfigAddress, "remove it, or disable IPv6 only on a NIC, as with net.ipv6.conf.eth0.disable_ipv6", "sets %s: %s", key, harm)
-	k.moveLastFinding(func(e entry) bool { return e.isKey && strings.ReplaceAll(e.last(), "/", ".") == key })
+	k.moveLastFinding(func(e Entry) bool { return e.IsKey && strings.ReplaceAll(e.Last(), "/", ".") == key })
 }
 
 func (k *checker) hasIPv6() bool {
-	s := k.of().facts.subnets
+	s := k.Of().Facts.Subnets
 	return slices.ContainsFunc(k.Addresses(), netip.Addr.Is6) ||
-		slices.ContainsFunc(slices.Concat(s.pods, s.services, []string{k.node.IP}), func(text string) bool { return strings.Contains(text, ":") })
+		slices.ContainsFunc(slices.Concat(s.Pods, s.Services, []string{k.node.IP}), func(text string) bool { return strings.Contains(text, ":") })
 }

@@ -33,16 +33,16 @@ type late struct {
 }
 
 func (l *late) read(kind string, d *yaml.Node) {
-	for i, file := range at(mainKind, "machine.files").in(kind, d) {
-		switch op := scalar(file, "op"); {
+	for i, file := range At(MainKind, "machine.files").in(kind, d) {
+		switch op := Scalar(file, "op"); {
 		case !slices.Contains([]string{"create", "overwrite", "append"}, op):
 			l.withoutOp = append(l.withoutOp, i+1)
-		case op == "create" && !mayCreate(scalar(file, "path")):
+		case op == "create" && !mayCreate(Scalar(file, "path")):
 			l.misplaced = append(l.misplaced, i+1)
 		}
 	}
-	for _, disk := range at(mainKind, "machine.disks").in(kind, d) {
-		l.dataDisks = append(l.dataDisks, scalar(disk, "device"))
+	for _, disk := range At(MainKind, "machine.disks").in(kind, d) {
+		l.dataDisks = append(l.dataDisks, Scalar(disk, "device"))
 	}
 	l.firewall.read(kind, d)
 	l.node.read(kind, d)
@@ -51,25 +51,25 @@ func (l *late) read(kind string, d *yaml.Node) {
 	l.sections.read(kind, d)
 	l.extraArgs = append(l.extraArgs, extraArgsIn(kind, d)...)
 	l.hasManifests = l.hasManifests || len(inlineManifestsIn(kind, d)) > 0
-	for _, port := range slices.Concat(at(mainKind, "cluster.controlPlane.localAPIServerPort").in(kind, d), at("KubeAPIServerConfig", "apiPort").in(kind, d)) {
-		l.apiServerPort, _ = strconv.Atoi(scalar(port)) // Talos reports what is no number
+	for _, port := range slices.Concat(At(MainKind, "cluster.controlPlane.localAPIServerPort").in(kind, d), At("KubeAPIServerConfig", "apiPort").in(kind, d)) {
+		l.apiServerPort, _ = strconv.Atoi(Scalar(port)) // Talos reports what is no number
 	}
 	for _, filter := range addressFilters {
 		for _, subnet := range filter.in(kind, d) {
-			filter.subnets = append(filter.subnets, scalar(subnet))
+			filter.subnets = append(filter.subnets, Scalar(subnet))
 		}
 		if len(filter.subnets) > 0 {
 			l.filters = append(l.filters, filter)
 		}
 	}
-	for _, encryption := range []*yaml.Node{find(d, "encryption"), find(d, "machine", "systemDiskEncryption", "state"), find(d, "machine", "systemDiskEncryption", "ephemeral")} {
-		for _, check := range findAll(encryption, "keys", "tpm", "checkSecurebootStatusOnEnroll") {
-			l.checksBoot = l.checksBoot || isTrue(scalar(check))
+	for _, encryption := range []*yaml.Node{Find(d, "encryption"), Find(d, "machine", "systemDiskEncryption", "state"), Find(d, "machine", "systemDiskEncryption", "ephemeral")} {
+		for _, check := range FindAll(encryption, "keys", "tpm", "checkSecurebootStatusOnEnroll") {
+			l.checksBoot = l.checksBoot || IsTrue(Scalar(check))
 		}
 	}
-	for _, plugin := range slices.Concat(at(mainKind, "cluster.apiServer.admissionControl").in(kind, d), at("KubeAdmissionControlConfig", "").in(kind, d)) {
+	for _, plugin := range slices.Concat(At(MainKind, "cluster.apiServer.admissionControl").in(kind, d), At("KubeAdmissionControlConfig", "").in(kind, d)) {
 		for _, list := range []string{"namespaces", "runtimeClasses", "usernames"} {
-			if scalar(plugin, "name") == "PodSecurity" && repeats(findAll(plugin, "configuration", "exemptions", list)) {
+			if Scalar(plugin, "name") == "PodSecurity" && repeats(FindAll(plugin, "configuration", "exemptions", list)) {
 				l.exemptTwice = list
 			}
 		}
@@ -85,40 +85,40 @@ func mayCreate(file string) bool {
 func repeats(list []*yaml.Node) bool {
 	seen := map[string]bool{}
 	for _, item := range list {
-		seen[scalar(item)] = true
+		seen[Scalar(item)] = true
 	}
 	return len(seen) < len(list)
 }
 
 func (k *checker) createdFiles() {
-	for _, number := range k.of().facts.late.misplaced {
+	for _, number := range k.Of().Facts.late.misplaced {
 		k.fail(inventory.RuleConfigCreate, "put the file under /var, or use op: overwrite for a file that exists",
 			"creates a file outside of /var in entry %d of machine.files: the installed node would never finish booting", number)
 	}
-	for _, number := range k.of().facts.late.withoutOp {
+	for _, number := range k.Of().Facts.late.withoutOp {
 		k.fail(inventory.RuleConfigCreate, "write op: create, overwrite or append",
 			"has no valid op in entry %d of machine.files: the installed node would never finish booting", number)
 	}
 }
 
 func (k *checker) tpm() {
-	if k.of().facts.late.checksBoot && !k.node.SecureBoot {
+	if k.Of().Facts.late.checksBoot && !k.node.SecureBoot {
 		k.foretell(inventory.RuleConfigTPM, "set secureBoot: true in the inventory, or remove the check",
 			"has a TPM key with checkSecurebootStatusOnEnroll, and the node boots without Secure Boot: the volume would get no key")
 	}
 }
 
 func (k *checker) podSecurity() {
-	if list := k.of().facts.late.exemptTwice; list != "" && k.ControlPlane() {
+	if list := k.Of().Facts.late.exemptTwice; list != "" && k.ControlPlane() {
 		k.fail(inventory.RuleConfigExempt, "remove it from the patch: a patch appends to this list, which already contains kube-system",
 			"has a duplicate name in exemptions.%s of PodSecurity: the API server would not start", list)
-		k.moveLastFinding(func(e entry) bool { return e.isKey && e.last() == list && slices.Contains(e.path, "exemptions") })
+		k.moveLastFinding(func(e Entry) bool { return e.IsKey && e.Last() == list && slices.Contains(e.Path, "exemptions") })
 	}
 }
 
 // addressFilter is a list of subnets by which a service chooses its address.
 type addressFilter struct {
-	place
+	Place
 	service      string
 	controlPlane bool // workers ignore it
 	subnets      []string
@@ -126,11 +126,11 @@ type addressFilter struct {
 
 // addressFilters has the newer key of each service first.
 var addressFilters = []addressFilter{
-	{place: at("EtcdMemberConfig", "advertisedSubnets"), service: etcdService, controlPlane: true},
-	{place: at(mainKind, "cluster.etcd.advertisedSubnets"), service: etcdService, controlPlane: true},
-	{place: at(mainKind, "cluster.etcd.subnet"), service: etcdService, controlPlane: true},
-	{place: at("KubeNodeConfig", "nodeIP.validSubnets"), service: kubeletService},
-	{place: at(mainKind, "machine.kubelet.nodeIP.validSubnets"), service: kubeletService},
+	{Place: At("EtcdMemberConfig", "advertisedSubnets"), service: etcdService, controlPlane: true},
+	{Place: At(MainKind, "cluster.etcd.advertisedSubnets"), service: etcdService, controlPlane: true},
+	{Place: At(MainKind, "cluster.etcd.subnet"), service: etcdService, controlPlane: true},
+	{Place: At("KubeNodeConfig", "nodeIP.validSubnets"), service: kubeletService},
+	{Place: At(MainKind, "machine.kubelet.nodeIP.validSubnets"), service: kubeletService},
 }
 
 // excludes reports whether the filter leaves none of the addresses. It says no if a subnet is of a
@@ -152,13 +152,13 @@ func (f addressFilter) onlyNegates() bool {
 }
 
 func (k *checker) addressFilters() {
-	addresses, leases := k.Addresses(), k.of().facts.links.leases
+	addresses, leases := k.Addresses(), k.Of().Facts.Links.Leases
 	if ip, err := netip.ParseAddr(k.node.IP); err == nil && !slices.Contains(addresses, ip) {
 		addresses, leases = append(addresses, ip), leases-1 // one lease is the inventory's ip
 	}
-	for _, f := range k.of().facts.late.filters {
+	for _, f := range k.Of().Facts.late.filters {
 		if (leases <= 0 || f.onlyNegates()) && (k.ControlPlane() || !f.controlPlane) && f.excludes(addresses) {
-			k.foretell(inventory.RuleConfigAddress, "add the node's network to the list", "has none of the node's known addresses in %s: %s would wait for one and not start", f.place, f.service)
+			k.foretell(inventory.RuleConfigAddress, "add the node's network to the list", "has none of the node's known addresses in %s: %s would wait for one and not start", f.Place, f.service)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -22,7 +23,7 @@ func TestABrokenInlineManifestIsAWarningAtItsLine(t *testing.T) {
 	}{
 		"invalid YAML": {"v1.13.9", "", inlineManifest(brokenManifest), 4},
 		"a label":      {"v1.13.9", "", inlineManifest(soundManifest + "metadata: {labels: [hunter=2]}"), 4},
-		"a document":   {"v1.14.1", "", doc("KubeInlineManifestConfig", "name: a\nmanifest: |\n  hunter: 2"), 5},
+		"a document":   {"v1.14.1", "", configtest.Doc("KubeInlineManifestConfig", "name: a\nmanifest: |\n  hunter: 2"), 5},
 		"a JSON patch": {"v1.11.6", "", "- op: add\n  path: /cluster/inlineManifests\n  value: [{name: a, contents: hunter}]", 3},
 		"a sound one":  {"v1.13.9", "", inlineManifest(soundManifest), 0},
 		"on a worker":  {"v1.13.9", "labels: {role: worker}\n", inlineManifest(brokenManifest), 0},
@@ -30,7 +31,7 @@ func TestABrokenInlineManifestIsAWarningAtItsLine(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := patchedSite(t, tc.version, tc.node, tc.patch)
-			s.render(t)
+			s.Render(t)
 			found := ownFindings(t, s)
 			if tc.line > 0 {
 				wantOne(t, found, inventory.Warning, inventory.RuleConfigManifest, fmt.Sprintf("p.yaml:%d: ", tc.line))
@@ -58,9 +59,9 @@ func TestAChangeMayKeepAMistakeInAManifestButNotAddOne(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := patchedSite(t, "v1.13.9", "", inlineManifest(tc.runs))
-			running := s.render(t)
-			write(t, s.dir+"/p.yaml", inlineManifest(tc.gets))
-			found, err := s.source.CheckChange(s.one(t), running, nil)
+			running := s.Render(t)
+			configtest.Write(t, s.Dir+"/p.yaml", inlineManifest(tc.gets))
+			found, err := s.Source.CheckChange(s.One(t), running, nil)
 			if err != nil || !tc.refused && len(found) > 0 {
 				t.Errorf("%v:\n%s", err, found)
 			}

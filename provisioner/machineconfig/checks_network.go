@@ -19,15 +19,15 @@ func (k *checker) network() {
 	if err != nil {
 		return // the inventory reports it
 	}
-	l := &k.of().facts.links
+	l := &k.Of().Facts.Links
 	k.address(w, l)
 	k.bonds(w, l)
 	k.checkBondMonitors(w, l)
 	k.vip(w, l)
 	const longest = 15 // IFNAMSIZ without its NUL
-	for _, one := range l.all {
-		if one.virtual && len(one.name) > longest {
-			k.fail(inventory.RuleConfigLink, "shorten it, or "+useNodePatch, "creates the link %s, whose name has more than the %d characters that Linux allows", one.name, longest)
+	for _, one := range l.All {
+		if one.Virtual && len(one.Name) > longest {
+			k.fail(inventory.RuleConfigLink, "shorten it, or "+useNodePatch, "creates the link %s, whose name has more than the %d characters that Linux allows", one.Name, longest)
 		}
 	}
 }
@@ -40,15 +40,15 @@ func (k *checker) address(w inventory.Network, l *links) {
 		k.fail(inventory.RuleConfigLink, "remove it from the patch, or set networkFrom: patches in the inventory", "has its ip %s twice: from the inventory and from a patch", k.node.IP)
 	case l.addressless() && !strings.Contains(k.node.IP, ":") && !k.imageHas("ip="): // a router may give an address of IPv6
 		k.foretell(inventory.RuleConfigAddress, "add a DHCPv4Config or an address for the NIC", "has a link document, which disables the default DHCP, and assigns no address to any NIC: the installed node would have none")
-	case !w.Address.IsValid() || l.leases > 0:
+	case !w.Address.IsValid() || l.Leases > 0:
 	case k.node.NetworkFrom == inventory.NetworkFromPatches && len(k.Addresses()) == 0: // its patches leave it to DHCP
-	case len(l.with(w.Address.Addr())) == 0 && slices.ContainsFunc(k.Addresses(), w.Address.Contains):
+	case len(l.With(w.Address.Addr())) == 0 && slices.ContainsFunc(k.Addresses(), w.Address.Contains):
 		other := k.Addresses()[slices.IndexFunc(k.Addresses(), w.Address.Contains)]
 		k.warn(inventory.RuleConfigAddress, "correct one of the two", "does not assign its ip %s (%s) to an interface, but %s: the installed node would respond there",
 			k.node.IP, k.node.Origin("ip"), other)
-	case len(l.with(w.Address.Addr())) == 0 && l.documented:
+	case len(l.With(w.Address.Addr())) == 0 && l.documented:
 		k.warn(inventory.RuleConfigAddress, "add it to the addresses of a link, or add a DHCPv4Config", "does not assign its ip %s (%s) to an interface, and its link documents disable the default DHCP: the installed node would not have this address", k.node.IP, k.node.Origin("ip"))
-	case len(l.with(w.Address.Addr())) == 0:
+	case len(l.With(w.Address.Addr())) == 0:
 		k.warn(inventory.RuleConfigAddress, "add it to the addresses of an interface, or reserve it in DHCP", "does not assign its ip %s (%s) to an interface: the installed node would get its address by DHCP", k.node.IP, k.node.Origin("ip"))
 	case !l.routed && k.node.Install:
 		k.warn(inventory.RuleNoRoute, "set gateway in the inventory, or add a route to your own config", "has a static address and no route: the node cannot pull its installer from another network")
@@ -69,13 +69,13 @@ func (k *checker) bonds(w inventory.Network, l *links) {
 	if id := k.node.SchematicID; w.Bond == nil && k.node.Schematic == nil && id != "" && id != schematic.Vanilla {
 		report = k.warn // only the factory knows the arguments of this image
 	}
-	for _, ref := range l.below(l.all) {
-		if bondName.MatchString(ref.name) || w.Bond != nil && ref.name == w.Bond.Name {
-			report(inventory.RuleConfigLink, hint, "uses %s without defining it: the installed node would have no network there", ref.name)
+	for _, ref := range l.Below(l.All) {
+		if bondName.MatchString(ref.Name) || w.Bond != nil && ref.Name == w.Bond.Name {
+			report(inventory.RuleConfigLink, hint, "uses %s without defining it: the installed node would have no network there", ref.Name)
 			return
 		}
 	}
-	if w.Bond != nil && !slices.ContainsFunc(l.all, func(one link) bool { return one.bond }) {
+	if w.Bond != nil && !slices.ContainsFunc(l.All, func(one Link) bool { return one.bond }) {
 		k.warn(inventory.RuleConfigLink, hint, "has no bond, although the inventory gives the node %s", w.Bond.Name)
 	}
 }
@@ -83,14 +83,14 @@ func (k *checker) bonds(w inventory.Network, l *links) {
 // checkBondMonitors warns of a bond that never notices a dead member. Talos sends Linux a miimon of 0 if the config has
 // none (adapters/network/bond_master_spec.go), and only warns of that in a BondConfig for 802.3ad.
 func (k *checker) checkBondMonitors(w inventory.Network, l *links) {
-	for _, one := range l.all {
-		copiesArgument := w.Bond != nil && w.Bond.Name == one.name && len(k.node.Bond.Members) == 0 // no patch has its options
-		talosWarns := one.mode == "802.3ad" && k.hasKind("BondConfig")
+	for _, one := range l.All {
+		copiesArgument := w.Bond != nil && w.Bond.Name == one.Name && len(k.node.Bond.Members) == 0 // no patch has its options
+		talosWarns := one.mode == "802.3ad" && k.HasKind("BondConfig")
 		if !one.unmonitored || talosWarns || copiesArgument {
 			continue
 		}
-		k.warn(inventory.RuleConfigLink, setMiimon, "has no miimon for the bond %s, which would go on sending through a NIC that has lost its link", one.name)
-		k.moveLastFinding(at(mainKind, "machine.network.interfaces.bond").isKeyOf, namesDocument("BondConfig", one.name))
+		k.warn(inventory.RuleConfigLink, setMiimon, "has no miimon for the bond %s, which would go on sending through a NIC that has lost its link", one.Name)
+		k.moveLastFinding(At(MainKind, "machine.network.interfaces.bond").isKeyOf, namesDocument("BondConfig", one.Name))
 	}
 }
 

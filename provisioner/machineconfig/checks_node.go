@@ -22,14 +22,14 @@ type nodeObject struct {
 
 func (o *nodeObject) read(kind string, d *yaml.Node) {
 	switch kind {
-	case mainKind:
-		o.labels = append(o.labels, keysOf(find(d, "machine", "nodeLabels"))...)
-		o.taints += canonical(find(d, "machine", "nodeTaints"))
-		kubelet := find(d, "machine", "kubelet")
-		o.registersTaints = find(kubelet, "extraConfig", "registerWithTaints") != nil || find(kubelet, "extraArgs", "register-with-taints") != nil
+	case MainKind:
+		o.labels = append(o.labels, KeysOf(Find(d, "machine", "nodeLabels"))...)
+		o.taints += Canonical(Find(d, "machine", "nodeTaints"))
+		kubelet := Find(d, "machine", "kubelet")
+		o.registersTaints = Find(kubelet, "extraConfig", "registerWithTaints") != nil || Find(kubelet, "extraArgs", "register-with-taints") != nil
 	case "KubeNodeConfig":
-		o.labels = append(o.labels, keysOf(find(d, "labels"))...)
-		o.taints += canonical(find(d, "taints"))
+		o.labels = append(o.labels, KeysOf(Find(d, "labels"))...)
+		o.taints += Canonical(Find(d, "taints"))
 	}
 }
 
@@ -52,7 +52,7 @@ func (k *checker) nodeRestriction() {
 	if k.MachineType() != "worker" {
 		return
 	}
-	o := k.of().facts.late.node
+	o := k.Of().Facts.late.node
 	if labels := slices.DeleteFunc(slices.Clone(o.labels), func(label string) bool { return !restrictedLabel(label) }); len(labels) > 0 {
 		k.warn(inventory.RuleConfigRestricted, "remove it from the patch, and set it with `kubectl label node`; or use a prefix of your own",
 			"has the label %s, which NodeRestriction does not let a worker set: none of its labels and annotations would reach the Node", strings.Join(labels, ", "))
@@ -65,13 +65,13 @@ func (k *checker) nodeRestriction() {
 
 // checkLabelFlag follows ValidateKubeletFlags in Kubernetes' cmd/kubelet/app/options, which holds for every role.
 func (k *checker) checkLabelFlag() {
-	for _, args := range k.of().facts.late.extraArgs {
+	for _, args := range k.Of().Facts.late.extraArgs {
 		for pair := range strings.SplitSeq(args.flags["node-labels"], ",") {
 			label, _, _ := strings.Cut(strings.TrimSpace(pair), "=")
 			if args.component == talos.Kubelet && restrictedLabel(label) {
 				k.foretell(inventory.RuleConfigRestricted, "remove it from the patch, and set it with `kubectl label node`",
 					"has the label %s in the kubelet's flag node-labels: the kubelet would refuse to start", label)
-				k.moveLastFinding(func(e entry) bool { return e.isKey && e.last() == "node-labels" })
+				k.moveLastFinding(func(e Entry) bool { return e.IsKey && e.Last() == "node-labels" })
 			}
 		}
 	}
@@ -79,7 +79,7 @@ func (k *checker) checkLabelFlag() {
 
 // changedTaints only concerns a node that has joined.
 func (k *checker) changedTaints(running Config) {
-	if k.MachineType() == "worker" && k.of().facts.late.node.taints != running.of().facts.late.node.taints {
+	if k.MachineType() == "worker" && k.Of().Facts.late.node.taints != running.Of().Facts.late.node.taints {
 		k.warn(inventory.RuleConfigRestricted, "give its workloads their tolerations, and then make the same change with `kubectl taint node`",
 			"changes its taints, which NodeRestriction does not let a worker do after it has joined")
 	}

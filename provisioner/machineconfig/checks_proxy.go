@@ -23,9 +23,9 @@ type proxyUse struct {
 }
 
 func (u *proxyUse) read(kind string, d *yaml.Node) {
-	for _, env := range slices.Concat(at(mainKind, "machine.env").in(kind, d), at("EnvironmentConfig", "variables").in(kind, d)) {
-		u.enabled = u.enabled || scalar(env, "HTTPS_PROXY") != "" || scalar(env, "https_proxy") != ""
-		u.noProxy = cmp.Or(scalar(env, "NO_PROXY"), scalar(env, "no_proxy"), u.noProxy)
+	for _, env := range slices.Concat(At(MainKind, "machine.env").in(kind, d), At("EnvironmentConfig", "variables").in(kind, d)) {
+		u.enabled = u.enabled || Scalar(env, "HTTPS_PROXY") != "" || Scalar(env, "https_proxy") != ""
+		u.noProxy = cmp.Or(Scalar(env, "NO_PROXY"), Scalar(env, "no_proxy"), u.noProxy)
 	}
 }
 
@@ -40,14 +40,14 @@ func (u proxyUse) diverts(host string) bool {
 // checkProxiedEndpoint is the part of the check that needs no other node.
 func (k *checker) checkProxiedEndpoint() {
 	endpoint, err := url.Parse(k.Endpoint())
-	if err == nil && endpoint.Hostname() != "" && k.of().facts.late.proxy.diverts(endpoint.Hostname()) {
+	if err == nil && endpoint.Hostname() != "" && k.Of().Facts.late.proxy.diverts(endpoint.Hostname()) {
 		k.reportProxy("the cluster endpoint " + endpoint.Hostname())
 	}
 }
 
 // checkProxiedControlPlanes reports a node that would reach no control plane directly.
 func (k *checker) checkProxiedControlPlanes(peers func() []Peer) {
-	proxy := k.of().facts.late.proxy
+	proxy := k.Of().Facts.late.proxy
 	if !proxy.enabled {
 		return
 	}
@@ -71,5 +71,5 @@ func (k *checker) reportProxy(omitted string) {
 	}
 	k.foretell(inventory.RuleConfigAddress, "add the cluster endpoint and the subnet of the nodes to no_proxy",
 		"sets https_proxy, and its no_proxy omits %s: unless the proxy relays to trustd, the Talos API would not start after a reboot, and no config could reach the node", omitted)
-	k.moveLastFinding(func(e entry) bool { return e.isKey && strings.EqualFold(e.last(), "https_proxy") })
+	k.moveLastFinding(func(e Entry) bool { return e.IsKey && strings.EqualFold(e.Last(), "https_proxy") })
 }

@@ -16,7 +16,7 @@ const (
 // checkAnonymousAccess warns of the API server's own default. Beside the config file, Talos passes no
 // --anonymous-auth=false (k8s/control_plane_final.go).
 func (k *checker) checkAnonymousAccess() {
-	s := k.of().facts.late.sections
+	s := k.Of().Facts.late.sections
 	if !usesServerDocument(k) || !k.hasSection(authentication) || s.statesAnonymous {
 		return
 	}
@@ -31,7 +31,7 @@ func (k *checker) checkAnonymousAccess() {
 
 // checkAnonymousConditions follows ValidateAuthenticationConfiguration in k8s.io/apiserver/pkg/apis/apiserver/validation.
 func (k *checker) checkAnonymousConditions() {
-	if !usesServerDocument(k) || !k.of().facts.late.sections.conditionsDisabled {
+	if !usesServerDocument(k) || !k.Of().Facts.late.sections.conditionsDisabled {
 		return
 	}
 	k.fail(inventory.RuleConfigIncomplete, "set anonymous.enabled: true, which allows only the paths of the conditions, or remove the conditions",
@@ -49,16 +49,16 @@ func (k *checker) checkIgnoredAuthentication() {
 	k.moveLastFinding(authentication.beginsAt)
 }
 
-var auditPolicies = []place{at(mainKind, "cluster.apiServer.auditPolicy"), at("KubeAuditPolicyConfig", "configuration")}
+var auditPolicies = []Place{At(MainKind, "cluster.apiServer.auditPolicy"), At("KubeAuditPolicyConfig", "configuration")}
 
 func (s *sections) readAuditPolicy(kind string, d *yaml.Node) {
 	for _, p := range auditPolicies {
 		for _, policy := range p.in(kind, d) {
 			switch {
-			case kind == mainKind && len(keysOf(policy)) == 0: // Talos uses its default
-			case scalar(policy, "apiVersion") == "":
+			case kind == MainKind && len(KeysOf(policy)) == 0: // Talos uses its default
+			case Scalar(policy, "apiVersion") == "":
 				s.auditPolicyLacks = "apiVersion"
-			case len(items(find(policy, "rules"))) == 0:
+			case len(Items(Find(policy, "rules"))) == 0:
 				s.auditPolicyLacks = "rules"
 			}
 		}
@@ -67,7 +67,7 @@ func (s *sections) readAuditPolicy(kind string, d *yaml.Node) {
 
 // checkAuditPolicy follows LoadPolicyFromBytes in k8s.io/apiserver/pkg/audit/policy. Talos fills in no key.
 func (k *checker) checkAuditPolicy() {
-	s := k.of().facts.late.sections
+	s := k.Of().Facts.late.sections
 	if !k.ControlPlane() || s.auditPolicyLacks == "" {
 		return
 	}

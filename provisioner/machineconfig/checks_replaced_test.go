@@ -5,8 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 )
 
 const oidcAlone = `apiVersion: v1alpha1
@@ -19,13 +20,13 @@ configuration:
 
 const widens = "KubeAuthenticationConfig.(anonymous access to every path) added"
 
-func changedKeys(t *testing.T, before, after site) []string {
+func changedKeys(t *testing.T, before, after configtest.Site) []string {
 	t.Helper()
-	drift, err := machineconfig.Compare(before.render(t), after.render(t))
+	drift, err := compare.Configs(before.Render(t), after.Render(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return machineconfig.Describe(drift.Keys)
+	return compare.Describe(drift.Keys)
 }
 
 func TestOIDCWithoutAnonymousIsWarnedOfWithTheBlockThatKeepsTheAccess(t *testing.T) {
@@ -33,7 +34,7 @@ func TestOIDCWithoutAnonymousIsWarnedOfWithTheBlockThatKeepsTheAccess(t *testing
 	const withoutProbes = "apiVersion: v1alpha1\nkind: KubeAPIServerConfig\nstartupProbes: false\n---\n"
 	for name, tc := range map[string]struct{ before, after string }{
 		"a new cluster":      {after: oidcAlone},
-		"a migrated cluster": {before: withoutProbes + doc("KubeAuthenticationConfig", "configuration: {anonymous: {enabled: false}}"), after: withoutProbes + oidcAlone},
+		"a migrated cluster": {before: withoutProbes + configtest.Doc("KubeAuthenticationConfig", "configuration: {anonymous: {enabled: false}}"), after: withoutProbes + oidcAlone},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -83,7 +84,7 @@ func TestAnAuthenticationDocumentBesideTheOldSectionHasNoEffect(t *testing.T) {
 func TestConditionsWithoutAnonymousAccessAreRefused(t *testing.T) {
 	t.Parallel()
 	for _, probes := range []string{"true", "false"} {
-		patch := doc("KubeAuthenticationConfig", "configuration: {anonymous: {enabled: false, conditions: [{path: /livez}]}}") + doc("KubeAPIServerConfig", "startupProbes: "+probes)
+		patch := configtest.Doc("KubeAuthenticationConfig", "configuration: {anonymous: {enabled: false, conditions: [{path: /livez}]}}") + configtest.Doc("KubeAPIServerConfig", "startupProbes: "+probes)
 		wantOne(t, ownFindings(t, siteOn114(t, "v1.14", "controlplane", patch)), inventory.Error, inventory.RuleConfigIncomplete, "conditions")
 	}
 }
@@ -94,7 +95,7 @@ func TestAnAuditPolicyMustBeWhole(t *testing.T) {
 	for policy, lacks := range map[string]string{rules: "apiVersion", head: "rules", head + ", " + rules: ""} {
 		for contract, patch := range map[string]string{
 			"v1.13": "cluster: {apiServer: {auditPolicy: {" + policy + "}}}\n",
-			"v1.14": doc("KubeAuditPolicyConfig", "configuration: {"+policy+"}"),
+			"v1.14": configtest.Doc("KubeAuditPolicyConfig", "configuration: {"+policy+"}"),
 		} {
 			t.Run(contract+" "+policy, func(t *testing.T) {
 				t.Parallel()

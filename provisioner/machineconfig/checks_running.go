@@ -21,7 +21,7 @@ func (s Source) CheckChange(n inventory.Node, running Config, peers func() []Pee
 	if err != nil || len(parts) == 0 {
 		return nil, err
 	}
-	k, old := c.checked(n), running.checked(n)
+	k, old := c.Checked(n), running.Checked(n)
 	k.checkProxiedControlPlanes(peers)
 	old.checkProxiedControlPlanes(peers)
 	k.changedTaints(running)
@@ -62,7 +62,7 @@ func OfRunningNodes(findings inventory.Findings) inventory.Findings {
 // checkRunningDocuments finds what an older Talos does not know in the config that a node runs. For a config of the
 // inventory, the verdict of Talos reports the same with its file.
 func (k *checker) checkRunningDocuments() {
-	if k.of().facts.observedVersion == "" || !k.versionKnown {
+	if k.Of().Facts.ObservedVersion == "" || !k.versionKnown {
 		return
 	}
 	var unknown []string
@@ -71,8 +71,8 @@ func (k *checker) checkRunningDocuments() {
 			unknown = append(unknown, kind)
 		}
 	}
-	for _, key := range k.of().facts.newKeys {
-		if k.atLeast(kindSince[key.kind]) && k.version.less(key.firstFor(k.version)) {
+	for _, key := range k.Of().Facts.newKeys {
+		if k.atLeast(kindSince[key.Kind]) && k.version.Less(key.firstFor(k.version)) {
 			unknown = append(unknown, key.String())
 		}
 	}

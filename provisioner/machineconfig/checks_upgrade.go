@@ -18,7 +18,7 @@ import (
 // checkStricterTalos finds what the node's Talos accepts in the config that it runs, and the version of an upgrade refuses.
 // For a config of the inventory, the verdict of Talos reports the same.
 func (k *checker) checkStricterTalos() {
-	running, known := parseVersion(k.of().facts.observedVersion)
+	running, known := ParseVersion(k.Of().Facts.ObservedVersion)
 	if !known || !k.atLeast(running[1]+1) {
 		return
 	}
@@ -36,8 +36,8 @@ func (k *checker) checkStricterTalos() {
 		const text = "is rejected by Talos %s, so the node would boot without a config: %s"
 
 		k.fail(inventory.RuleConfigTalos, cmp.Or(r.hint, "correct that setting"), text, k.node.TalosVersion, valuesIn(k.Data()).hiddenIn(message))
-		k.moveLastFinding(func(e entry) bool {
-			return e.node.Value != "" && strings.Contains(message, strconv.Quote(e.node.Value))
+		k.moveLastFinding(func(e Entry) bool {
+			return e.Node.Value != "" && strings.Contains(message, strconv.Quote(e.Node.Value))
 		})
 	}
 }
@@ -49,19 +49,19 @@ func (k *checker) checkIPVSModule() {
 		return
 	}
 
-	s, err := k.effectiveSettings()
-	if err != nil || s.form.Find("KernelModuleConfig", "ip_vs") != nil {
+	s, err := k.EffectiveSettings()
+	if err != nil || s.Form.Find("KernelModuleConfig", "ip_vs") != nil {
 		return
 	}
 
-	if scalar(s.first("KubeProxyConfig.extraArgs.proxy-mode", "KubeProxyConfig.mode")) != "ipvs" {
+	if Scalar(s.First("KubeProxyConfig.extraArgs.proxy-mode", "KubeProxyConfig.mode")) != "ipvs" {
 		return
 	}
 
 	const hint = "add this to a patch for all nodes:\n\nmachine:\n  kernel:\n    modules:\n      - name: ip_vs\n"
 
 	k.fail(inventory.RuleConfigIncomplete, hint, "runs kube-proxy in IPVS mode without the module ip_vs, which Talos 1.15 does not load: Services would not work")
-	k.moveLastFinding(func(e entry) bool { return e.node.Value == "ipvs" })
+	k.moveLastFinding(func(e Entry) bool { return e.Node.Value == "ipvs" })
 }
 
 // containerdServers has the tables that version 4 of containerd's config has moved into plugins.
@@ -89,19 +89,19 @@ func (c containerdServers) listTables() (names []string) {
 // checkContainerdTables finds the settings that containerd silently ignores on Talos 1.15 (hack/release.toml, "Configuration Version 4").
 // They stop the upgrade that would lose them. A node that runs 1.15 has nothing to lose, and gets a warning.
 func (k *checker) checkContainerdTables() {
-	isCustomized := k.hasKind("CRICustomizationConfig") || bytes.Contains(k.Data(), []byte(constants.CRICustomizationConfigPart))
+	isCustomized := k.HasKind("CRICustomizationConfig") || bytes.Contains(k.Data(), []byte(constants.CRICustomizationConfigPart))
 	if !k.atLeast(15) || !isCustomized {
 		return
 	}
 
 	report := k.warn
-	if running, known := parseVersion(k.of().facts.observedVersion); known && running[1] < 15 {
+	if running, known := ParseVersion(k.Of().Facts.ObservedVersion); known && running[1] < 15 {
 		report = k.fail
 	}
 
-	s, _ := k.effectiveSettings() // other checks report a config that cannot be read
+	s, _ := k.EffectiveSettings() // other checks report a config that cannot be read
 
-	for _, fragment := range texts(s.first("CRICustomizationConfig.content")) {
+	for _, fragment := range Texts(s.First("CRICustomizationConfig.content")) {
 		var servers containerdServers
 		if toml.Unmarshal([]byte(fragment), &servers) != nil {
 			continue
@@ -114,14 +114,14 @@ func (k *checker) checkContainerdTables() {
 			}
 
 			report(inventory.RuleConfigTalos, "repeat these settings in the table "+plugin, "sets [%s] for containerd, which ignores it since Talos 1.15", table)
-			k.moveLastFinding(func(e entry) bool { return e.node.Value == fragment })
+			k.moveLastFinding(func(e Entry) bool { return e.Node.Value == fragment })
 		}
 	}
 }
 
 // NamesTimeServers reports whether the config decides how the node gets its time.
 func (c Config) NamesTimeServers() bool {
-	s, _ := c.effectiveSettings() // without them, the node is taken to have the default
+	s, _ := c.EffectiveSettings() // without them, the node is taken to have the default
 
-	return s.first("TimeSyncConfig.ntp.servers") != nil || scalar(s.first("TimeSyncConfig.enabled")) == "false"
+	return s.First("TimeSyncConfig.ntp.servers") != nil || Scalar(s.First("TimeSyncConfig.enabled")) == "false"
 }

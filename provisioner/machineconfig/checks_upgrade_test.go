@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -19,7 +20,7 @@ func TestWhatTalos115BreaksIsFoundInTheConfigOfANodeThatRuns114(t *testing.T) {
 	)
 
 	extension := func(path string) string {
-		return base + doc("ExtensionServiceConfig", "name: nut-client\nconfigFiles: [{content: a, mountPath: "+path+"}]")
+		return base + configtest.Doc("ExtensionServiceConfig", "name: nut-client\nconfigFiles: [{content: a, mountPath: "+path+"}]")
 	}
 
 	type fault struct {
@@ -34,9 +35,9 @@ func TestWhatTalos115BreaksIsFoundInTheConfigOfANodeThatRuns114(t *testing.T) {
 		"an unclean mount path":       {extension("/etc/nut//upsmon.conf"), []fault{{inventory.RuleConfigTalos, inventory.Error}}},
 		"a clean mount path":          {extension("/etc/nut/upsmon.conf"), nil},
 		"IPVS without its module":     {ipvs, []fault{{inventory.RuleConfigIncomplete, inventory.Error}}},
-		"IPVS with its module":        {ipvs + doc("KernelModuleConfig", "name: ip_vs"), nil},
-		"the old table of containerd": {base + doc("CRICustomizationConfig", metrics), []fault{{inventory.RuleConfigTalos, inventory.Error}}},
-		"both tables of containerd":   {base + doc("CRICustomizationConfig", metrics+moved), nil},
+		"IPVS with its module":        {ipvs + configtest.Doc("KernelModuleConfig", "name: ip_vs"), nil},
+		"the old table of containerd": {base + configtest.Doc("CRICustomizationConfig", metrics), []fault{{inventory.RuleConfigTalos, inventory.Error}}},
+		"both tables of containerd":   {base + configtest.Doc("CRICustomizationConfig", metrics+moved), nil},
 	} {
 		config, err := machineconfig.Parse([]byte(c.config))
 		if err != nil {
@@ -62,7 +63,7 @@ func TestWhatTalos115BreaksIsFoundInTheConfigOfANodeThatRuns114(t *testing.T) {
 func TestASettingThatContainerdIgnoresAlreadyStopsNoNodeOfTalos115(t *testing.T) {
 	t.Parallel()
 
-	customization := doc("CRICustomizationConfig", "name: metrics\ncontent: |\n  [metrics]\n    address = \"0.0.0.0:11234\"")
+	customization := configtest.Doc("CRICustomizationConfig", "name: metrics\ncontent: |\n  [metrics]\n    address = \"0.0.0.0:11234\"")
 
 	config, err := machineconfig.Parse([]byte("version: v1alpha1\nmachine: {type: worker}\n" + customization))
 	if err != nil {
@@ -87,5 +88,5 @@ func TestAPatchThatOnlyTalos115RefusesStaysValidFor114(t *testing.T) {
 
 	const patch = "apiVersion: v1alpha1\nkind: ExtensionServiceConfig\nname: nut-client\nconfigFiles: [{content: a, mountPath: /etc/nut//upsmon.conf}]\n"
 
-	adopted(t, map[string]string{"c/controlplane/a.yaml": patch}).render(t)
+	adopted(t, map[string]string{"c/controlplane/a.yaml": patch}).Render(t)
 }

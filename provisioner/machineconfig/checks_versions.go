@@ -15,7 +15,7 @@ import (
 type imageFinding struct {
 	severity   inventory.Severity
 	text, hint string
-	origin     origin
+	origin     Origin
 	components []string
 }
 
@@ -23,7 +23,7 @@ type imageFinding struct {
 type imageFindings []imageFinding
 
 func (all *imageFindings) add(component talos.Component, f imageFinding) {
-	i := slices.IndexFunc(*all, func(other imageFinding) bool { return other.text == f.text && other.origin.file == f.origin.file })
+	i := slices.IndexFunc(*all, func(other imageFinding) bool { return other.text == f.text && other.origin.File == f.origin.File })
 	if i < 0 {
 		i, *all = len(*all), append(*all, f)
 	}
@@ -48,7 +48,7 @@ func (k *checker) imageVersions() {
 		found.add(image.component, f)
 	}
 	for _, fault := range versions.Check(versions.Node{Talos: k.node.TalosVersion, Images: installed}, versions.Cluster{}) {
-		if image := k.of().facts.images[fault.Component]; fault.Rule != versions.UnknownTalos {
+		if image := k.Of().Facts.images[fault.Component]; fault.Rule != versions.UnknownTalos {
 			found.add(fault.Component, k.findingOfFault(fault, image, installed[fault.Component] == image.name))
 		}
 	}
@@ -64,7 +64,7 @@ func (k *checker) findingOfFault(fault versions.Fault, image componentImage, wri
 	if written {
 		f.origin = k.originOfImage(image)
 	}
-	talosChecks := (!k.versionKnown || k.atLeast(versions.TalosChecksSince)) && (image.component != talos.Proxy || image.kind != mainKind)
+	talosChecks := (!k.versionKnown || k.atLeast(versions.TalosChecksSince)) && (image.component != talos.Proxy || image.Kind != MainKind)
 	switch {
 	case image.component == versions.Etcd:
 		f.text, f.hint = "has "+fault.String(), "remove cluster.etcd.image, or fix its tag or talosVersion"
@@ -72,7 +72,7 @@ func (k *checker) findingOfFault(fault versions.Fault, image componentImage, wri
 		f.text, f.hint = "has an image of Kubernetes without a version", "give it a tag such as v1.36.3, also before a digest"
 	case fault.Rule != versions.Unsupported:
 		f.hint = "give all images of Kubernetes the same version"
-	case f.origin.file == "":
+	case f.origin.File == "":
 		f.hint = "fix kubernetesVersion or talosVersion"
 	}
 	if fault.Rule == versions.Untagged && talosChecks || fault.Rule == versions.Unsupported && (talosChecks || image.component == talos.Kubelet) {
@@ -82,18 +82,18 @@ func (k *checker) findingOfFault(fault versions.Fault, image componentImage, wri
 }
 
 // originOfImage returns the line that names an image. It is zero for an image that the inventory generates.
-func (k *checker) originOfImage(image componentImage) origin {
-	r := k.of().recipe
+func (k *checker) originOfImage(image componentImage) Origin {
+	r := k.Of().Recipe
 	if r == nil {
-		return origin{}
+		return Origin{}
 	}
-	same := func(e entry) bool { return !e.isKey && e.node.Value == image.name }
-	o, found := originOf(r.parts, func(e entry) bool { return same(e) && image.contains(e.place) })
+	same := func(e Entry) bool { return !e.IsKey && e.Node.Value == image.name }
+	o, found := originOf(r.Parts, func(e Entry) bool { return same(e) && image.Contains(e.Place) })
 	if !found { // a JSON patch has it at another place
-		o, _ = originOf(r.parts, same)
+		o, _ = originOf(r.Parts, same)
 	}
-	if o.file == inventoryPart {
-		return origin{}
+	if o.File == InventoryPart {
+		return Origin{}
 	}
 	return o
 }
@@ -101,12 +101,12 @@ func (k *checker) originOfImage(image componentImage) origin {
 func (k *checker) reportImages(f imageFinding) {
 	field, where := f.origin.field, ""
 	switch {
-	case f.origin.file != "":
+	case f.origin.File != "":
 		where = f.origin.where()
 	case k.node.KubernetesVersion != "":
 		field = "kubernetesVersion"
 	}
 	message := fmt.Sprintf("the machine config of %s %s (%s%s)", k.node.ID(), f.text, where, strings.Join(f.components, ", "))
 	finding := f.origin.locate(findingAt(k.node, cmp.Or(field, "machineConfig"), f.severity, inventory.RuleConfigKube, message, f.hint))
-	k.addFinding(k.of().recipe.hideSecretData(finding)[0], f.text, f.components)
+	k.addFinding(k.Of().Recipe.hideSecretData(finding)[0], f.text, f.components)
 }

@@ -10,16 +10,18 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 )
 
 // versionSite returns a node with a generated config and the patch p.yaml.
-func versionSite(t *testing.T, role, talos, kubernetes, patch string) site {
+func versionSite(t *testing.T, role, talos, kubernetes, patch string) configtest.Site {
 	t.Helper()
-	return newSite(t, map[string]string{
+	return configtest.NewSite(t, map[string]string{
 		"nodes/prod/node-01.yaml": fmt.Sprintf("kubernetesVersion: %s\ntalosVersion: %s\nversionContract: %s\nlabels: {role: %s}\nsecretsBundle: %s\nschematicID: %s\n",
-			kubernetes, talos, machineconfig.ContractOf(talos), role, secretsFile(t), vanilla) +
+			kubernetes, talos, machineconfig.ContractOf(talos), role, secretsFile(t), configtest.Vanilla) +
 			"clusterEndpoint: https://10.20.0.10:6443\ninstallDisk: /dev/sda\nconfigPatches: [../../p.yaml]\n",
 		"p.yaml": patch,
 	})
@@ -45,8 +47,8 @@ func TestEveryPairOfTalosAndKubernetesIsValidIfTalosSupportsIt(t *testing.T) {
 				}
 				for _, role := range []string{"controlplane", "worker"} {
 					s := versionSite(t, role, talos, kubernetes, "# none\n")
-					findings := s.check(t)
-					_, _, err := s.source.Render(s.one(t))
+					findings := s.Check(t)
+					_, _, err := s.Source.Render(s.One(t))
 					refused := slices.ContainsFunc(findings, func(f inventory.Finding) bool {
 						return f.Severity == inventory.Error && f.Rule == inventory.RuleConfigKube && f.Field == "kubernetesVersion" && f.Line == 1
 					})
@@ -76,16 +78,16 @@ func TestAPinIsAFindingAtItsLineAndIsNotInstalled(t *testing.T) {
 		} {
 			pin := form + "mirror.test/" + c.name + ":"
 			s := versionSite(t, "controlplane", talos, "v1.35.0", pin+"v1.33.0\n")
-			findings := s.check(t)
+			findings := s.Check(t)
 			if len(findings) != 1 || findings[0].Rule != inventory.RuleConfigKube || findings[0].Severity != inventory.Warning || findings[0].File != "../p.yaml" || findings[0].Line != 3 {
 				t.Fatalf("%s on %s: findings:\n%s", c.name, talos, findings)
 			}
-			if text := string(s.render(t).Data()); !strings.Contains(text, "mirror.test/"+c.name+":v1.35.0") {
+			if text := string(s.Render(t).Data()); !strings.Contains(text, "mirror.test/"+c.name+":v1.35.0") {
 				t.Errorf("%s on %s is not installed in the inventory's version", c.name, talos)
 			}
-			contains(t, findings[0].Hint, "tag v1.35.0")
-			if write(t, filepath.Join(s.dir, "p.yaml"), pin+"v1.35.0\n"); len(s.check(t)) > 0 {
-				t.Errorf("%s on %s: the hint does not help:\n%s", c.name, talos, s.check(t))
+			configtest.Contains(t, findings[0].Hint, "tag v1.35.0")
+			if configtest.Write(t, filepath.Join(s.Dir, "p.yaml"), pin+"v1.35.0\n"); len(s.Check(t)) > 0 {
+				t.Errorf("%s on %s: the hint does not help:\n%s", c.name, talos, s.Check(t))
 			}
 		}
 	}
@@ -110,13 +112,13 @@ func TestAnImageThatAnInstallationKeepsIsChecked(t *testing.T) {
 		"an etcd that it starts": {"controlplane", "v1.13.9", image("etcd", "etcd:v3.5.21"), 0, 0},
 	} {
 		s := versionSite(t, tt.role, tt.talos, "v1.33.1", tt.patch)
-		findings, counts := s.check(t), map[inventory.Severity]int{}
+		findings, counts := s.Check(t), map[inventory.Severity]int{}
 		for _, f := range findings {
 			if f.Rule == inventory.RuleConfigKube && f.File == "../p.yaml" {
 				counts[f.Severity]++
 			}
 		}
-		if _, _, err := s.source.Render(s.one(t)); counts[inventory.Warning] != tt.warnings || counts[inventory.Error] != tt.errors || (err != nil) != (tt.errors > 0) {
+		if _, _, err := s.Source.Render(s.One(t)); counts[inventory.Warning] != tt.warnings || counts[inventory.Error] != tt.errors || (err != nil) != (tt.errors > 0) {
 			t.Errorf("%s: rendered with %v, findings:\n%s", name, err, findings)
 		}
 	}
@@ -126,8 +128,8 @@ func TestAnInstallationKeepsTheVariantOfTheKubelet(t *testing.T) {
 	t.Parallel()
 	for tag, findings := range map[string]int{"v1.36.3-fat": 0, "v1.36.3-slim": 0, "v1.35.0-fat": 1, "v1.36.3-rc.1-slim": 1} {
 		s := versionSite(t, "worker", "v1.13.9", "v1.36.3", "machine: {kubelet: {image: 'ghcr.io/siderolabs/kubelet:"+tag+"'}}\n")
-		if got, want := s.render(t).Images()["kubelet"], "ghcr.io/siderolabs/kubelet:v1.36.3"+tag[strings.LastIndexByte(tag, '-'):]; got != want || len(s.check(t)) != findings {
-			t.Errorf("%s is installed as %s, want %s; findings:\n%s", tag, got, want, s.check(t))
+		if got, want := s.Render(t).Images()["kubelet"], "ghcr.io/siderolabs/kubelet:v1.36.3"+tag[strings.LastIndexByte(tag, '-'):]; got != want || len(s.Check(t)) != findings {
+			t.Errorf("%s is installed as %s, want %s; findings:\n%s", tag, got, want, s.Check(t))
 		}
 	}
 }
@@ -135,9 +137,9 @@ func TestAnInstallationKeepsTheVariantOfTheKubelet(t *testing.T) {
 func TestAnOldKubernetesKeepsTryMode(t *testing.T) {
 	t.Parallel()
 	s := versionSite(t, "worker", "v1.13.9", "v1.31.5", "# none\n")
-	running := s.read(t)
-	write(t, filepath.Join(s.dir, "p.yaml"), "machine: {sysctls: {vm.a: b}, files: [{path: /var/a, op: create, content: a}]}\n")
-	drift, err := machineconfig.Compare(running, s.read(t))
+	running := s.Read(t)
+	configtest.Write(t, filepath.Join(s.Dir, "p.yaml"), "machine: {sysctls: {vm.a: b}, files: [{path: /var/a, op: create, content: a}]}\n")
+	drift, err := compare.Configs(running, s.Read(t))
 	if err != nil || !drift.NeedsReboot() || !strings.Contains(string(drift.Live.Data()), "vm.a") {
 		t.Errorf("the sysctl is not tried before the reboot: %v, %v", drift.Keys, err)
 	}

@@ -127,7 +127,7 @@ func (c Cluster) check() (release.TalosMinor, string, error) {
 	if !clusterName.MatchString(c.Name) {
 		return release.TalosMinor{}, "", fmt.Errorf("%q is not a valid cluster name: use lower-case letters, digits and hyphens", c.Name)
 	}
-	if err := checkEndpoint(c.Endpoint); err != nil {
+	if err := CheckEndpoint(c.Endpoint); err != nil {
 		return release.TalosMinor{}, "", err
 	}
 	row, err := rowOf(c.TalosVersion)
@@ -138,7 +138,7 @@ func (c Cluster) check() (release.TalosMinor, string, error) {
 	if kube == "" {
 		kube = row.DefaultKubernetes
 	}
-	if _, ok := parseVersion(kube); !ok {
+	if _, ok := ParseVersion(kube); !ok {
 		return release.TalosMinor{}, "", fmt.Errorf("%q is not a Kubernetes version: use a value like 1.36.3", c.KubernetesVersion)
 	}
 	if faults := versions.Check(versions.Node{Talos: c.TalosVersion, Images: versions.Images{talos.Kubelet: kube}}, versions.Cluster{}); faults != nil {
@@ -160,7 +160,7 @@ func (c Cluster) checkSubnets() error {
 	for _, subnet := range []struct {
 		given  string
 		target *[]string
-	}{{c.PodSubnet, &s.pods}, {c.ServiceSubnet, &s.services}} {
+	}{{c.PodSubnet, &s.Pods}, {c.ServiceSubnet, &s.Services}} {
 		if subnet.given == "" {
 			continue
 		}
@@ -182,8 +182,8 @@ func (c Cluster) checkSubnets() error {
 	return nil
 }
 
-// checkEndpoint requires https, and a name or address that the nodes can reach.
-func checkEndpoint(endpoint string) error {
+// CheckEndpoint requires https, and a name or address that the nodes can reach.
+func CheckEndpoint(endpoint string) error {
 	u, err := url.Parse(endpoint)
 	if err != nil || u.Scheme != "https" || u.Hostname() == "" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "" {
 		return errors.New("the endpoint must be the URL of the cluster's Kubernetes API, like https://10.20.0.10:6443 or https://k8s.example.com:6443")
@@ -216,6 +216,6 @@ func (c Cluster) secrets(contract *config.VersionContract) (bundle *secrets.Bund
 
 // ContractOf returns the version contract of a new cluster with a version of Talos.
 func ContractOf(talosVersion string) string {
-	v, _ := parseVersion(talosVersion) // Generate reports a wrong one
-	return fmt.Sprintf("v%d.%d", v[0], min(v[1], newestKnown))
+	v, _ := ParseVersion(talosVersion) // Generate reports a wrong one
+	return fmt.Sprintf("v%d.%d", v[0], min(v[1], NewestKnown))
 }

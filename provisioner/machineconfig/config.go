@@ -23,30 +23,30 @@ type Config struct {
 type text struct {
 	data      []byte
 	digest    string
-	facts     facts
+	Facts     facts
 	inputs    *inputs // nil unless the config may depend on the card that boots
-	recipe    *recipe // nil unless a Source has made it
+	Recipe    *recipe // nil unless a Source has made it
 	bundle    []byte  // the secrets from which it was generated, before any patch
 	inventory string  // the folder of its Source
-	fence     *fence  // that of its Source
+	fence     *Fence  // that of its Source
 }
 
 // Parse reads a machine config with one or more YAML documents. It returns an error for invalid
 // YAML, and if there is no document. A dry run on the node shows whether Talos accepts the config.
 func Parse(data []byte) (Config, error) {
-	documents, err := documentsOf(data)
+	documents, err := DocumentsOf(data)
 	if err != nil {
 		return Config{}, err
 	}
 	sum := sha256.Sum256(data)
-	return Config{&text{data: data, digest: hex.EncodeToString(sum[:]), facts: factsOf(documents)}}, nil
+	return Config{&text{data: data, digest: hex.EncodeToString(sum[:]), Facts: factsOf(documents)}}, nil
 }
 
 // Data is the config that is sent to the node. It is SECRET, and must not be changed.
-func (c Config) Data() []byte { return c.of().data }
+func (c Config) Data() []byte { return c.Of().data }
 
 // Digest is the SHA-256 of Data in hex. It may be logged and stored.
-func (c Config) Digest() string { return c.of().digest }
+func (c Config) Digest() string { return c.Of().digest }
 
 // ControlPlane reports whether the node becomes a control plane.
 func (c Config) ControlPlane() bool {
@@ -55,26 +55,26 @@ func (c Config) ControlPlane() bool {
 
 // MachineType is machine.type: controlplane, worker, or "" if it is missing. Without it, Talos
 // stays in maintenance mode.
-func (c Config) MachineType() string { return c.of().facts.machineType }
+func (c Config) MachineType() string { return c.Of().Facts.machineType }
 
 // Hostname is the value in HostnameConfig or machine.network. "" means that it comes from the
 // kernel's ip= argument or from DHCP.
-func (c Config) Hostname() string { return c.of().facts.hostname }
+func (c Config) Hostname() string { return c.Of().Facts.hostname }
 
 // KubernetesVersion is the version in the tag of the kubelet's image without "v", or "".
-func (c Config) KubernetesVersion() string { return c.of().facts.kubernetes }
+func (c Config) KubernetesVersion() string { return c.Of().Facts.kubernetes }
 
 // Install is what the config says about the installation on a disk.
-func (c Config) Install() Install { return c.of().facts.install }
+func (c Config) Install() Install { return c.Of().Facts.install }
 
 // Kinds are the kinds of the config's documents in their order. The document with machine and
 // cluster is "v1alpha1".
-func (c Config) Kinds() []string { return c.of().facts.kinds }
+func (c Config) Kinds() []string { return c.Of().Facts.kinds }
 
-func (c Config) hasKind(kind string) bool { return slices.Contains(c.Kinds(), kind) }
+func (c Config) HasKind(kind string) bool { return slices.Contains(c.Kinds(), kind) }
 
-// of also works for the zero value.
-func (c Config) of() *text {
+// Of also works for the zero value.
+func (c Config) Of() *text {
 	if c.text == nil {
 		return &text{}
 	}

@@ -38,11 +38,11 @@ func clashes(provider config.Provider) map[string][]string {
 // is the same for both roles. It returns the errors of Talos that it has explained.
 func (j *judge) tellConflicts() (explained []string) {
 	clash, told := clashes(j.provider), map[string]bool{}
-	for _, tell := range []func(part, []document, map[string][]string, map[string]bool) bool{j.tellKeys, j.tellDocuments} {
+	for _, tell := range []func(Part, []Document, map[string][]string, map[string]bool) bool{j.tellKeys, j.tellDocuments} {
 		before := len(j.findings)
 		for _, p := range j.parts[1:] {
-			if documents, err := documentsOf(p.data); err == nil && p.file != inventoryPart && tell(p, documents, clash, told) {
-				j.rewritten = append(j.rewritten, p.file)
+			if documents, err := DocumentsOf(p.Data); err == nil && p.File != InventoryPart && tell(p, documents, clash, told) {
+				j.rewritten = append(j.rewritten, p.File)
 			}
 		}
 		for kind := range told { // one side of a conflict is enough
@@ -56,8 +56,8 @@ func (j *judge) tellConflicts() (explained []string) {
 }
 
 // tellKeys reports the keys of a patch that conflict with documents.
-func (j *judge) tellKeys(p part, documents []document, clash map[string][]string, told map[string]bool) bool {
-	root := tree(documents).root(documentID{kind: mainKind})
+func (j *judge) tellKeys(p Part, documents []Document, clash map[string][]string, told map[string]bool) bool {
+	root := Tree(documents).Root(DocumentID{Kind: MainKind})
 	if root == nil {
 		return false
 	}
@@ -77,8 +77,8 @@ func (j *judge) tellKeys(p part, documents []document, clash map[string][]string
 	for _, kind := range kinds {
 		told[kind] = true
 	}
-	o, _ := p.first(func(e entry) bool { return e.isKey && e.kind == mainKind && slices.Contains(keys, e.String()) })
-	o.part = p
+	o, _ := p.first(func(e Entry) bool { return e.IsKey && e.Kind == MainKind && slices.Contains(keys, e.String()) })
+	o.Part = p
 	what := fmt.Sprintf("%s cannot be set together with the documents that replace %s", strings.Join(keys, ", "), itOrThem(keys))
 	j.refuse(o, what, j.offerMigration("if you have raised versionContract, undo that and run", patches.ToDocuments(root, keys, j.shows(p))))
 	return true
@@ -86,39 +86,39 @@ func (j *judge) tellKeys(p part, documents []document, clash map[string][]string
 
 // generates reports whether the config is of a contract that has a kind of document in place of its keys.
 func (j *judge) generates(kind string) bool {
-	contract, _ := parseVersion(j.node.VersionContract + ".0")
+	contract, _ := ParseVersion(j.node.VersionContract + ".0")
 
-	return j.hasKind(documentsMark) && kindSince[kind] <= max(contract[1], kindSince[documentsMark])
+	return j.HasKind(documentsMark) && kindSince[kind] <= max(contract[1], kindSince[documentsMark])
 }
 
 // baseHas reports whether the config has the key of a conflict before any patch. Then the document is at fault.
 func (j *judge) baseHas(c patches.Conflict) bool {
-	r := j.of().recipe
+	r := j.Of().Recipe
 	if r == nil {
 		return false
 	}
-	_, found := r.parts[0].first(func(e entry) bool {
-		return e.kind == mainKind && !e.isKey && e.node.Kind == yaml.ScalarNode && c.Covers(e.String())
+	_, found := r.Parts[0].first(func(e Entry) bool {
+		return e.Kind == MainKind && !e.IsKey && e.Node.Kind == yaml.ScalarNode && c.Covers(e.String())
 	})
 	return found
 }
 
 // tellDocuments reports the documents of a patch that conflict with keys, or that the node's Talos does not know yet.
-func (j *judge) tellDocuments(p part, documents []document, clash map[string][]string, told map[string]bool) bool {
+func (j *judge) tellDocuments(p Part, documents []Document, clash map[string][]string, told map[string]bool) bool {
 	var roots []*yaml.Node
 	var kinds []string
 	refused := false
 	for _, d := range documents {
-		tooNew := j.versionKnown && !j.atLeast(kindSince[d.kind])
-		isRefused := clash[d.kind] != nil || tooNew && j.hasKind(d.kind)
-		if (isRefused || j.isIgnored(d)) && slices.ContainsFunc(patches.Conflicts(), func(c patches.Conflict) bool { return c.Kind == d.kind }) {
-			roots, kinds, refused, told[d.kind] = append(roots, d.root), append(kinds, d.kind), refused || isRefused, true
+		tooNew := j.versionKnown && !j.atLeast(kindSince[d.Kind])
+		isRefused := clash[d.Kind] != nil || tooNew && j.HasKind(d.Kind)
+		if (isRefused || j.isIgnored(d)) && slices.ContainsFunc(patches.Conflicts(), func(c patches.Conflict) bool { return c.Kind == d.Kind }) {
+			roots, kinds, refused, told[d.Kind] = append(roots, d.Root), append(kinds, d.Kind), refused || isRefused, true
 		}
 	}
 	if !refused {
 		return false
 	}
-	o, _ := p.first(at(kinds[0], "kind").isKeyOf)
+	o, _ := p.first(At(kinds[0], "kind").isKeyOf)
 	why := "this config has " + itOrThem(kinds) + " as v1alpha1 keys"
 	instead := patches.ToLegacy(roots, j.shows(p))
 	if j.versionKnown && !j.atLeast(kindSince[kinds[0]]) {
@@ -145,26 +145,26 @@ func itOrThem(names []string) string {
 	return "it"
 }
 
-func (j *judge) refuse(o origin, what string, r patches.Replacement) {
+func (j *judge) refuse(o Origin, what string, r patches.Replacement) {
 	text := fmt.Sprintf("the machine config of %s is rejected by Talos: %s%s", j.node.ID(), o.where(), what)
 	j.findings = append(j.findings, o.locate(findingAt(j.node, o.field, inventory.Error, inventory.RuleConfigTalos, text, r.Hint())))
 }
 
 // shows tells which values of a patch a hint may repeat: those that `config diff` shows (I9). The values of a template
 // differ between nodes, and are not what its file has.
-func (c Config) shows(p part) patches.Shows {
-	if p.protected || p.isTemplate() {
+func (c Config) shows(p Part) patches.Shows {
+	if p.Protected || p.isTemplate() {
 		return func(string, []string, *yaml.Node) bool { return false }
 	}
-	documents, _ := documentsOf(c.Data()) // it was parsed
-	s := newScreen(c, documents)
+	documents, _ := DocumentsOf(c.Data()) // it was parsed
+	s := NewScreen(c, documents)
 	return func(kind string, path []string, value *yaml.Node) bool {
-		return walkEntries(place{kind, path}, value, 0, func(e entry) bool {
+		return WalkEntries(Place{kind, path}, value, 0, func(e Entry) bool {
 			switch {
-			case e.isKey:
-				return e.last() == "$patch" || s.showsKey(e.place)
-			case e.node.Kind == yaml.ScalarNode:
-				return e.last() == "$patch" || s.showsValue(e.place, e.node)
+			case e.IsKey:
+				return e.Last() == "$patch" || s.ShowsKey(e.Place)
+			case e.Node.Kind == yaml.ScalarNode:
+				return e.Last() == "$patch" || s.ShowsValue(e.Place, e.Node)
 			}
 			return true
 		})
@@ -175,22 +175,22 @@ const flannelKind = "KubeFlannelCNIConfig"
 
 // isIgnored reports whether a document deletes Flannel from a config that has it as a key. Talos ignores the deletion of
 // a document that is not there.
-func (c Config) isIgnored(d document) bool {
-	p := c.of().facts.plugin
-	return d.kind == flannelKind && scalar(d.root, "$patch") == "delete" && !p.subnets && p.ofTalos()
+func (c Config) isIgnored(d Document) bool {
+	p := c.Of().Facts.plugin
+	return d.Kind == flannelKind && Scalar(d.Root, "$patch") == "delete" && !p.subnets && p.ofTalos()
 }
 
 // ignoredDeletions warns of a patch that is valid, and leaves Flannel in the cluster against its intent.
-func (c Config) ignoredDeletions(n inventory.Node, parts []part) (findings inventory.Findings) {
+func (c Config) ignoredDeletions(n inventory.Node, parts []Part) (findings inventory.Findings) {
 	for _, p := range parts[1:] {
-		if c.of().facts.plugin.subnets || !bytes.Contains(p.data, []byte(flannelKind)) {
+		if c.Of().Facts.plugin.subnets || !bytes.Contains(p.Data, []byte(flannelKind)) {
 			continue
 		}
-		documents, _ := documentsOf(p.data) // a JSON patch has none
+		documents, _ := DocumentsOf(p.Data) // a JSON patch has none
 		if i := slices.IndexFunc(documents, c.isIgnored); i >= 0 {
-			o, _ := p.first(at(flannelKind, "kind").isKeyOf)
+			o, _ := p.first(At(flannelKind, "kind").isKeyOf)
 			text := fmt.Sprintf("the machine config of %s still installs Flannel: %sit has no %s to delete", n.ID(), o.where(), flannelKind)
-			hint := patches.ToLegacy([]*yaml.Node{documents[i].root}, c.shows(p)).Hint()
+			hint := patches.ToLegacy([]*yaml.Node{documents[i].Root}, c.shows(p)).Hint()
 			findings = append(findings, o.locate(findingAt(n, p.field, inventory.Warning, inventory.RuleConfigPatch, text, hint)))
 		}
 	}
@@ -198,14 +198,14 @@ func (c Config) ignoredDeletions(n inventory.Node, parts []part) (findings inven
 }
 
 // deletionHint says what to do about the deletion of a key that a config lacks. A document may have the value.
-func (p patch) deletionHint(o origin) string {
+func (p patch) deletionHint(o Origin) string {
 	const elsewhere = "move the deletion into a patch that only nodes with this key read"
-	if o.kind != mainKind || p.protected {
+	if o.Kind != MainKind || p.Protected {
 		return elsewhere
 	}
 	root := &yaml.Node{Kind: yaml.MappingNode}
-	setValue(root, append(slices.Clone(o.path), "$patch"), textNode("delete"))
-	keys := patches.Keys(root, func(c patches.Conflict) bool { return p.base.hasKind(c.Kind) })
+	SetValue(root, append(slices.Clone(o.Path), "$patch"), TextNode("delete"))
+	keys := patches.Keys(root, func(c patches.Conflict) bool { return p.base.HasKind(c.Kind) })
 	if r := patches.ToDocuments(root, keys, func(string, []string, *yaml.Node) bool { return true }); r.Text != "" {
 		return "a document has this setting, and a patch can only delete what its nodes have; " + r.Hint()
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/provisioner/machineconfig/patches"
 )
 
@@ -20,28 +20,6 @@ func ofKind(kind, content string) string {
 }
 
 func inAll(text string) patches.File { return patches.File{Path: "all/p.yaml", Text: text} }
-
-// only returns the one finding of a site, which must be at a file of the folder c.
-func (s site) only(t *testing.T, file string) inventory.Finding {
-	t.Helper()
-	found := slices.DeleteFunc(s.check(t), func(f inventory.Finding) bool {
-		return f.Severity != inventory.Error && f.Rule != inventory.RuleConfigPatch
-	})
-	if len(found) != 1 || found[0].File != "../c/"+file {
-		t.Fatalf("want one finding in %s, got:\n%s", file, found)
-	}
-	return found[0]
-}
-
-// follow does what the hint of a finding says.
-func (s site) follow(t *testing.T, file string) (written string) {
-	t.Helper()
-	_, text, _ := strings.Cut(s.only(t, file).Hint, "write this instead:\n\n")
-	everywhere, own, _ := strings.Cut(text, patches.ControlPlanesOnly)
-	write(t, filepath.Join(s.dir, "c", file), strings.TrimSuffix(everywhere, "---\n"))
-	write(t, filepath.Join(s.dir, "c/controlplane/own.yaml"), own)
-	return text
-}
 
 type conflictCase struct {
 	legacy string
@@ -146,11 +124,11 @@ func TestTheReplacementOfAConflictIsAcceptedAndHasTheSameEffect(t *testing.T) {
 		for name, tc := range cases {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				valueIn := func(s site) string { return fmt.Sprint(tc.value(s.loaded(t)[0])) }
+				valueIn := func(s configtest.Site) string { return fmt.Sprint(tc.value(s.Loaded(t)[0])) }
 				patch := patches.File{Path: "controlplane/p.yaml", Text: tc.legacy}
 				want := valueIn(initialized(t, "v1.14.1", "v1.13", "", patch))
 				s := initialized(t, "v1.14.1", "v1.14", "", patches.File{Path: "controlplane/a.yaml", Text: tc.with}, patch)
-				patch.Text = s.follow(t, patch.Path)
+				patch.Text = s.Follow(t, patch.Path)
 				if got := valueIn(s); got != want {
 					t.Errorf("the replacement gives %s, want %s:\n%s", got, want, patch.Text)
 				}
@@ -159,7 +137,7 @@ func TestTheReplacementOfAConflictIsAcceptedAndHasTheSameEffect(t *testing.T) {
 						break
 					}
 					s = initialized(t, talos, "v1.13", "", patch)
-					if back := s.follow(t, patch.Path); valueIn(s) != want {
+					if back := s.Follow(t, patch.Path); valueIn(s) != want {
 						t.Errorf("the way back on %s gives %s, want %s:\n%s", talos, valueIn(s), want, back)
 					}
 				}
@@ -173,8 +151,8 @@ const etcdSection = "cluster: {etcd: {advertisedSubnets: [10.20.0.0/24], extraAr
 func TestTheSectionOfEtcdAndItsDocumentReplaceEachOtherAcrossContract115(t *testing.T) {
 	t.Parallel()
 
-	valueIn := func(s site) string {
-		member := s.loaded(t)[0].EtcdMemberConfig()
+	valueIn := func(s configtest.Site) string {
+		member := s.Loaded(t)[0].EtcdMemberConfig()
 
 		return fmt.Sprint(member.AdvertisedSubnets(), member.ExtraArgs())
 	}
@@ -186,7 +164,7 @@ func TestTheSectionOfEtcdAndItsDocumentReplaceEachOtherAcrossContract115(t *test
 
 	for _, contract := range []string{"v1.15", "v1.14"} {
 		s := initialized(t, "v1.15.0", contract, kubernetes, patch)
-		patch.Text = s.follow(t, patch.Path)
+		patch.Text = s.Follow(t, patch.Path)
 
 		if got := valueIn(s); got != want {
 			t.Errorf("with the contract %s, the replacement gives %s, want %s:\n%s", contract, got, want, patch.Text)
@@ -216,14 +194,14 @@ func TestEveryReplacementIsTried(t *testing.T) {
 func TestAConflictIsReportedOnceForBothRoles(t *testing.T) {
 	t.Parallel()
 	s := initialized(t, "v1.14.1", "v1.14", "", inAll("# for Cilium\ncluster:\n  network: {cni: {name: none}}\n  proxy: {disabled: true}\n"))
-	f := s.only(t, "all/p.yaml")
+	f := s.Only(t, "all/p.yaml")
 	if t.Log(f); f.Line != 3 || f.Column != 3 {
 		t.Errorf("it is at %d:%d", f.Line, f.Column)
 	}
-	contains(t, f.Message, "k8s/n1 (and 2 more)", "cluster.network", "cluster.proxy")
-	s.follow(t, "all/p.yaml")
-	if c := s.loaded(t)[0]; c.K8sFlannelCNIConfig() != nil || c.K8sProxyConfig().Enabled() || len(s.check(t)) > 0 {
-		t.Errorf("Flannel or kube-proxy is left: %s", s.check(t))
+	configtest.Contains(t, f.Message, "k8s/n1 (and 2 more)", "cluster.network", "cluster.proxy")
+	s.Follow(t, "all/p.yaml")
+	if c := s.Loaded(t)[0]; c.K8sFlannelCNIConfig() != nil || c.K8sProxyConfig().Enabled() || len(s.Check(t)) > 0 {
+		t.Errorf("Flannel or kube-proxy is left: %s", s.Check(t))
 	}
 }
 
@@ -257,11 +235,11 @@ func TestAMistakeInAPatchIsReportedOnceAtItsLine(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			talos := map[string]string{"v1.13": "v1.13.9", "v1.14": "v1.14.1"}[tc.contract]
-			f := initialized(t, talos, tc.contract, "", inAll(tc.patch), patches.File{Path: "all/z.yaml", Text: sound}).only(t, "all/p.yaml")
+			f := initialized(t, talos, tc.contract, "", inAll(tc.patch), patches.File{Path: "all/z.yaml", Text: sound}).Only(t, "all/p.yaml")
 			if t.Log(f); f.Line != tc.line {
 				t.Errorf("it is in line %d, want %d", f.Line, tc.line)
 			}
-			contains(t, f.String(), tc.want...)
+			configtest.Contains(t, f.String(), tc.want...)
 		})
 	}
 }
@@ -280,10 +258,10 @@ func TestI9AReplacementShowsNoSecret(t *testing.T) {
 		"a command prints it too": {{Path: "secret.txt", Text: "machine: {sysctls: {a: hunter2hunter2}}"}, inAll("machine: {nodeLabels: {a: hunter2hunter2}}")},
 	} {
 		s := initialized(t, "v1.14.1", "v1.14", "extraConfigPatches: ['exec:cat ../../c/secret.txt']\n", files...)
-		if _, err := os.Stat(filepath.Join(s.dir, "c/secret.txt")); err != nil {
-			write(t, filepath.Join(s.dir, "c/secret.txt"), "# nothing\n")
+		if _, err := os.Stat(filepath.Join(s.Dir, "c/secret.txt")); err != nil {
+			configtest.Write(t, filepath.Join(s.Dir, "c/secret.txt"), "# nothing\n")
 		}
-		found := s.check(t)
+		found := s.Check(t)
 		if len(found) != 1 || !strings.Contains(found[0].Hint, ": "+patches.Hidden) || strings.Contains(found.String(), "hunter2") {
 			t.Errorf("%s: %s", name, found)
 		} else if name == "a template" && found[0].Line != 3 {

@@ -16,7 +16,7 @@ import (
 
 // dataSource is a source of a node's data that has been read. The part is empty for the inventory's own values.
 type dataSource struct {
-	part
+	Part
 	values inventory.Data
 	own    bool // the node's file has or names it
 	// locked says why a check does without a file of sops. Its values are then still encrypted.
@@ -60,9 +60,9 @@ func (s Source) readDataFile(n inventory.Node, r inventory.Reference, into *data
 	if err != nil {
 		return err
 	}
-	into.part, err = s.load(n, r.Field, l)
+	into.Part, err = s.load(n, r.Field, l)
 	if err == nil {
-		err = requireContent(n, r, into.part)
+		err = requireContent(n, r, into.Part)
 	}
 	if errors.Is(err, secret.ErrUnavailable) { // sops leaves the keys readable
 		encrypted, _ := readFile(l.Path)
@@ -72,10 +72,10 @@ func (s Source) readDataFile(n inventory.Node, r inventory.Reference, into *data
 	if err != nil {
 		return err
 	}
-	into.protected = into.protected || filepath.IsAbs(r.Written) // a file of this host is in no repository
-	into.values, err = parsedData.Get(memo.KeyOf([]byte(l.Path), into.data), func() (inventory.Data, error) {
-		values, findings := inventory.ParseData(l.Path, into.data)
-		if len(findings) > 0 && into.protected { // YAML may take the beginning of a value for a tag or an alias
+	into.Protected = into.Protected || filepath.IsAbs(r.Written) // a file of this host is in no repository
+	into.values, err = parsedData.Get(memo.KeyOf([]byte(l.Path), into.Data), func() (inventory.Data, error) {
+		values, findings := inventory.ParseData(l.Path, into.Data)
+		if len(findings) > 0 && into.Protected { // YAML may take the beginning of a value for a tag or an alias
 			findings[0].Message = "it is not a valid data file"
 		}
 		if len(findings) > 0 {

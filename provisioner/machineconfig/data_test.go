@@ -8,97 +8,52 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
-const withDataFile = "configPatches: [../../p/]\ndataFiles: [../../p/private.data]\n"
-
 func TestDataIsMergedFromTheRootToTheNode(t *testing.T) {
 	t.Parallel()
-	s := withPatches(t, "v1.13", map[string]string{
+	s := configtest.WithPatches(t, "v1.13", map[string]string{
 		"defaults":          "configPatches: [../../p/]\ndataFiles: [../../k8s.yaml]\ndata: {b: defaults, c: defaults, d: defaults, e: defaults}\n",
 		"nodes/k8s/n1.yaml": "labels: {role: worker}\ndataFiles: ['../../{{ .name }}.yaml']\ndata: {d: node, e: null}\n",
 		"k8s.yaml":          "a: first\nb: first\n", "n1.yaml": "c: second\nd: second\n",
 		"p/a.yaml.tmpl": `machine: {sysctls: {a: "{{ values .data }} {{ .Data.d }} {{ keys .Node.Data }}"}}`,
 	})
-	contains(t, string(s.render(t).Data()), "[first defaults second node] defaults [c d]")
+	configtest.Contains(t, string(s.Render(t).Data()), "[first defaults second node] defaults [c d]")
 }
 
 func TestSubnetsAreReadFromATemplateWithData(t *testing.T) {
 	t.Parallel()
-	s := withPatches(t, "v1.13", map[string]string{
-		"defaults": withDataFile, "p/private.data": "pods: 10.200.0.0/16\n", "p/a.tmpl": "cluster: {network: {podSubnets: [{{ .data.pods }}]}}\n",
+	s := configtest.WithPatches(t, "v1.13", map[string]string{
+		"defaults": configtest.WithDataFile, "p/private.data": "pods: 10.200.0.0/16\n", "p/a.tmpl": "cluster: {network: {podSubnets: [{{ .data.pods }}]}}\n",
 	})
-	if pods, services, err := s.source.Subnets(s.one(t)); pods != "10.200.0.0/16" || services != "" || err != nil {
+	if pods, services, err := s.Source.Subnets(s.One(t)); pods != "10.200.0.0/16" || services != "" || err != nil {
 		t.Errorf("pods %q, services %q: %v", pods, services, err)
 	}
 }
 
 func TestAChangeOfDataChangesTheConfigAndItsCheck(t *testing.T) {
 	t.Parallel()
-	s := withPatches(t, "v1.13", map[string]string{"defaults": withDataFile, "p/private.data": "n: 1\n", "p/a.tmpl": sysctl("a", "{{ .data.n }}")})
+	s := configtest.WithPatches(t, "v1.13", map[string]string{"defaults": configtest.WithDataFile, "p/private.data": "n: 1\n", "p/a.tmpl": configtest.Sysctl("a", "{{ .data.n }}")})
 	var reviewer machineconfig.Reviewer
 	seen := map[string]bool{}
-	for _, edit := range [][2]string{{"p/private.data", "n: 2\n"}, {"p/private.data", "n: 3\n"}, {"nodes/k8s/_defaults.yaml", withDataFile + "data: {n: 4}\n"}} {
-		write(t, filepath.Join(s.dir, edit[0]), edit[1])
-		fingerprint, err := s.source.Fingerprint(s.one(t))
-		if findings := reviewer.Check(s.source, s.nodes(t)); err != nil || findings.HasErrors() || seen[fingerprint] {
+	for _, edit := range [][2]string{{"p/private.data", "n: 2\n"}, {"p/private.data", "n: 3\n"}, {"nodes/k8s/_defaults.yaml", configtest.WithDataFile + "data: {n: 4}\n"}} {
+		configtest.Write(t, filepath.Join(s.Dir, edit[0]), edit[1])
+		fingerprint, err := s.Source.Fingerprint(s.One(t))
+		if findings := reviewer.Check(s.Source, s.Nodes(t)); err != nil || findings.HasErrors() || seen[fingerprint] {
 			t.Errorf("after %q the fingerprint is the same: %t; %v\n%s", edit[1], seen[fingerprint], err, findings)
 		}
 		seen[fingerprint] = true
 	}
-	if err := os.Remove(filepath.Join(s.dir, "p/private.data")); err != nil {
+	if err := os.Remove(filepath.Join(s.Dir, "p/private.data")); err != nil {
 		t.Fatal(err)
 	}
 	// I20: no template needs the file now, but it may have overridden a value.
-	if findings := reviewer.Check(s.source, s.nodes(t)); having(findings, inventory.RuleConfigFile, inventory.Error, "private.data") != 1 || findings[0].Line != 2 {
+	if findings := reviewer.Check(s.Source, s.Nodes(t)); configtest.Having(findings, inventory.RuleConfigFile, inventory.Error, "private.data") != 1 || findings[0].Line != 2 {
 		t.Errorf("without the file: %s", findings)
 	}
-}
-
-func TestI9ADiffShowsPlainDataAndNothingThatIsMadeOfSecretData(t *testing.T) {
-	t.Parallel()
-	const template = `machine:
-  sysctls:
-    plain: {{ .data.plain | upper }}
-    encoded: {{ .data.word | b64enc }}
-    part: {{ .data.word | trunc 3 }}
-    divided: "{{ div .data.pin 10 }}"
-    flag: "{{ .data.flag }}"
-    {{ .data.word | upper }}: a
-  files:
-  - path: /var/a
-    op: create
-    content: |
-      user={{ .data.plain }}
-      password={{ .data.word | replace "e" "3" }}
----
-apiVersion: v1alpha1
-kind: ExtensionServiceConfig
-name: {{ .data.word | title }}
-environment: [A=b]
-`
-	read := func(plain, secrets string) machineconfig.Config {
-		return withPatches(t, "v1.13", map[string]string{"defaults": withDataFile + "data: {plain: " + plain + "}\n", "p/private.data": secrets, "p/a.tmpl": template}).read(t)
-	}
-	empty, old, wanted := withPatches(t, "v1.13", nil).read(t), read("ann", "{word: zebrafish, pin: 47110, flag: true}"), read("bob", "{word: zebrafish, pin: 81500, flag: false}")
-	added, changed := textOfChanges(changesTo(t, empty, wanted)), textOfChanges(changesTo(t, old, wanted))
-	contains(t, added, "BOB", "user=bob")
-	contains(t, changed, "-plain: ANN", "+plain: BOB", "machine.sysctls.divided changed [p/a.tmpl]", "machine.sysctls.flag")
-	for _, secret := range []string{"emVicmFmaXNo", "zeb", "ZEBRA", "Zebra", "z3bra", "4711", "8150", "true", "false"} {
-		if strings.Contains(added+changed, secret) {
-			t.Errorf("%s is shown:\n%s%s", secret, added, changed)
-		}
-	}
-}
-
-func TestI9ATemplateThatFailsWithoutTheRealSecretIsHiddenAsAWhole(t *testing.T) {
-	t.Parallel()
-	wanted := withPatches(t, "v1.13", map[string]string{
-		"defaults": withDataFile, "p/private.data": "ip: 10.1.2.234", "p/a.tmpl": `machine: {sysctls: {a: "{{ index (splitList "." .data.ip) 3 }}"}}`,
-	}).read(t)
-	showsNone(t, changesTo(t, withPatches(t, "v1.13", nil).read(t), wanted), "234")
 }
 
 func TestI9AnErrorHasNoSecretData(t *testing.T) {
@@ -113,8 +68,8 @@ func TestI9AnErrorHasNoSecretData(t *testing.T) {
 		`{apiVersion: v1alpha1, kind: {{ .data.s }}}`, `{apiVersion: v1alpha1, kind: LinkConfig, name: a, {{ .data.s }}: a}`,
 		`cluster: {inlineManifests: [{name: {{ .data.s }}, contents: "a: [b"}]}`,
 	} {
-		s := withPatches(t, "v1.13", map[string]string{"defaults": withDataFile, "p/private.data": "s: hunter2", "p/a.tmpl": template})
-		if text := s.check(t).String(); regexp.MustCompile(`(?i)hunter2|aHVudGVy`).MatchString(text) {
+		s := configtest.WithPatches(t, "v1.13", map[string]string{"defaults": configtest.WithDataFile, "p/private.data": "s: hunter2", "p/a.tmpl": template})
+		if text := s.Check(t).String(); regexp.MustCompile(`(?i)hunter2|aHVudGVy`).MatchString(text) {
 			t.Errorf("%s: %s", template, text)
 		}
 	}
@@ -124,7 +79,7 @@ func TestI9AnUnknownKeyOfASecretPatchIsOnlyNamedIfTheRepositoryShowsIt(t *testin
 	keys := needs.Sops(t)
 	patch := map[string]string{"a.yaml": "machine:\n  registries: {config: {a.example: {auth: {username: me, password: abc,hunter2}}}}\n"}
 	for _, way := range []string{"command", "ignored", "absolute", "sops"} {
-		text := siteFrom(t, way, keys, patch).check(t).String()
+		text := configtest.SiteFrom(t, way, keys, patch).Check(t).String()
 		if !strings.Contains(text, "unknown keys: machine.registries.config.") || strings.Contains(text, "hunter2") != (way == "sops") {
 			t.Errorf("%s: %s", way, text)
 		}
@@ -133,63 +88,28 @@ func TestI9AnUnknownKeyOfASecretPatchIsOnlyNamedIfTheRepositoryShowsIt(t *testin
 
 func TestAPathGetsOnlyTheInventorysOwnData(t *testing.T) {
 	t.Parallel()
-	files := map[string]string{"secret.yaml": "zone: b\nother: b\n", "a.yaml": sysctl("from", "a"), "b.yaml": sysctl("from", "b")}
+	files := map[string]string{"secret.yaml": "zone: b\nother: b\n", "a.yaml": configtest.Sysctl("from", "a"), "b.yaml": configtest.Sysctl("from", "b")}
 	files["nodes/k8s/n1.yaml"] = "labels: {role: worker}\ndataFiles: [../../secret.yaml]\n"
 	files["defaults"] = "data: {zone: a}\nconfigPatches: ['../../{{ .data.zone }}.yaml']\n"
-	contains(t, string(generating(t, "v1.14.1", "v1.13", files).render(t).Data()), "from: a")
+	configtest.Contains(t, string(configtest.Generating(t, "v1.14.1", "v1.13", files).Render(t).Data()), "from: a")
 	files["defaults"] = "configPatches: ['../../{{ .data.other }}.yaml']\n"
-	contains(t, generating(t, "v1.14.1", "v1.13", files).refused(t), "no value for other")
-}
-
-func TestDataFromSopsIsUsedWithTheKeyAndLeftOutOfACheckWithoutIt(t *testing.T) {
-	keys := needs.Sops(t)
-	encrypted := func(files map[string]string) site {
-		files["defaults"], files["data.yaml"] = "configPatches: [../../p/]\ndataFiles: [../../data.yaml]\ndata: {n: 1}\n", "token: hunter2\n"
-		s := withPatches(t, "v1.13", files)
-		keys.Encrypt(t, filepath.Join(s.dir, "data.yaml"))
-		return s
-	}
-	uses := func() map[string]string {
-		return map[string]string{"p/a.tmpl": sysctl("a", "{{ .data.token | upper }}")}
-	}
-	wanted := encrypted(uses()).render(t)
-	contains(t, string(wanted.Data()), "HUNTER2")
-	showsNone(t, changesTo(t, withPatches(t, "v1.13", nil).render(t), wanted), "HUNTER2")
-
-	t.Setenv("SOPS_AGE_KEY_FILE", needs.NewKeys(t).KeyFile)
-	for name, tc := range map[string]struct {
-		files     map[string]string
-		unchecked int
-		fails     bool
-	}{
-		"it is used":              {uses(), 2, false},
-		"it has a default":        {map[string]string{"p/a.tmpl": "debug: {{ .data.token | default 7 }}"}, 2, false},
-		"a typo":                  {map[string]string{"p/a.tmpl": sysctl("a", "{{ .data.tokn }}")}, 1, true},
-		"another template is bad": {map[string]string{"p/a.tmpl": "machine: {install: {disk: /dev/disk{{ .data.n }}}}"}, 1, true},
-	} {
-		s := encrypted(tc.files)
-		findings := (&machineconfig.Reviewer{WithoutSecrets: true}).Check(s.source, s.nodes(t))
-		if having(findings, inventory.RuleConfigUnchecked, inventory.Warning, "data.yaml") != tc.unchecked || findings.HasErrors() != tc.fails {
-			t.Errorf("%s: %s", name, findings)
-		}
-		contains(t, s.refused(t), "sops has no key")
-	}
+	configtest.Contains(t, configtest.Generating(t, "v1.14.1", "v1.13", files).Refused(t), "no value for other")
 }
 
 func TestATreeOfTopfWorksAsItIs(t *testing.T) {
 	t.Parallel()
 	for _, role := range []string{"{{ .labels.role }}/", "{{ .labels.role }}/*.tpl", "{{ .Node.Role }}/"} {
-		s := generating(t, "v1.14.1", "v1.13", map[string]string{
+		s := configtest.Generating(t, "v1.14.1", "v1.13", map[string]string{
 			"defaults":                   "configPatches: [../../t/all/, '../../t/" + role + "', '../../t/node/{{ .name }}/', ../../one.tpl, ../../carried.tpl]\ndata: {routes: [a]}\n",
 			"nodes/k8s/n1.yaml":          "labels: {role: controlplane}\ndata: {routes: [b]}\n",
-			"t/all/a.yaml.tpl":           sysctl("all", "{{ .ClusterName }} {{ .Data.routes }} {{ .Node.Data.routes }}"),
-			"t/control-plane/a.yaml.tpl": sysctl("role", "{{ .Node.Role }}"),
-			"t/node/n1/a.yaml.tpl":       sysctl("own", "{{ add 1 2 }}x"),
-			"one.tpl":                    sysctl("one", "{{ .Node.Host }}"),
-			"carried.tpl":                "machine: {files: [" + fileWith("/var/a", "{{ .Values.name }}") + "]}",
+			"t/all/a.yaml.tpl":           configtest.Sysctl("all", "{{ .ClusterName }} {{ .Data.routes }} {{ .Node.Data.routes }}"),
+			"t/control-plane/a.yaml.tpl": configtest.Sysctl("role", "{{ .Node.Role }}"),
+			"t/node/n1/a.yaml.tpl":       configtest.Sysctl("own", "{{ add 1 2 }}x"),
+			"one.tpl":                    configtest.Sysctl("one", "{{ .Node.Host }}"),
+			"carried.tpl":                "machine: {files: [" + configtest.FileWith("/var/a", "{{ .Values.name }}") + "]}",
 		})
-		contains(t, string(s.render(t).Data()), "all: k8s [a] [b]", "role: control-plane", "own: 3x", "one: n1", "{{ .Values.name }}")
-		if findings := s.check(t); findings.HasErrors() || having(findings, inventory.RuleConfigUnread, inventory.Warning, "") > 0 {
+		configtest.Contains(t, string(s.Render(t).Data()), "all: k8s [a] [b]", "role: control-plane", "own: 3x", "one: n1", "{{ .Values.name }}")
+		if findings := s.Check(t); findings.HasErrors() || configtest.Having(findings, inventory.RuleConfigUnread, inventory.Warning, "") > 0 {
 			t.Errorf("%s: %s", role, findings)
 		}
 	}
@@ -199,23 +119,23 @@ func TestATemplateThatReadsTheEnvironmentIsToldToUseDataFiles(t *testing.T) {
 	t.Parallel()
 	for _, function := range []string{"env", "expandenv"} {
 		s := versionSite(t, "worker", "v1.13.9", "v1.36.3", "# none\n")
-		node := filepath.Join(s.dir, "nodes/prod/node-01.yaml")
+		node := filepath.Join(s.Dir, "nodes/prod/node-01.yaml")
 		text, err := os.ReadFile(node)
 		if err != nil {
 			t.Fatal(err)
 		}
-		write(t, node, strings.Replace(string(text), "../../p.yaml", "../../all/", 1))
-		write(t, filepath.Join(s.dir, "all/key.yaml.tpl"), "machine:\n  env: {KEY: '{{ "+function+" \"TS_KEY\" }}'}\n")
-		findings := s.check(t)
+		configtest.Write(t, node, strings.Replace(string(text), "../../p.yaml", "../../all/", 1))
+		configtest.Write(t, filepath.Join(s.Dir, "all/key.yaml.tpl"), "machine:\n  env: {KEY: '{{ "+function+" \"TS_KEY\" }}'}\n")
+		findings := s.Check(t)
 		if len(findings) != 1 {
 			t.Fatalf("findings:\n%s", findings)
 		}
-		contains(t, findings[0].Hint, "dataFiles", "{{ .data.NAME }}")
+		configtest.Contains(t, findings[0].Hint, "dataFiles", "{{ .data.NAME }}")
 
-		write(t, filepath.Join(s.dir, "nodes/prod/_defaults.yaml"), "dataFiles: [../../data.yaml]\n")
-		write(t, filepath.Join(s.dir, "data.yaml"), "TS_KEY: planted\n")
-		write(t, filepath.Join(s.dir, "all/key.yaml.tpl"), "machine:\n  env: {KEY: '{{ .data.TS_KEY }}'}\n")
-		contains(t, string(s.render(t).Data()), "KEY: planted")
+		configtest.Write(t, filepath.Join(s.Dir, "nodes/prod/_defaults.yaml"), "dataFiles: [../../data.yaml]\n")
+		configtest.Write(t, filepath.Join(s.Dir, "data.yaml"), "TS_KEY: planted\n")
+		configtest.Write(t, filepath.Join(s.Dir, "all/key.yaml.tpl"), "machine:\n  env: {KEY: '{{ .data.TS_KEY }}'}\n")
+		configtest.Contains(t, string(s.Render(t).Data()), "KEY: planted")
 	}
 }
 
@@ -223,21 +143,21 @@ func TestATemplateThatReadsTheEnvironmentIsToldToUseDataFiles(t *testing.T) {
 func TestAChangeMayKeepARiskWithSecretDataButNotReplaceIt(t *testing.T) {
 	t.Parallel()
 
-	s := withPatches(t, "v1.13", map[string]string{
-		"defaults": withDataFile, ".gitignore": "/p/private.data\n", "p/private.data": "label: node-role.kubernetes.io/hunter2\n",
+	s := configtest.WithPatches(t, "v1.13", map[string]string{
+		"defaults": configtest.WithDataFile, ".gitignore": "/p/private.data\n", "p/private.data": "label: node-role.kubernetes.io/hunter2\n",
 		"p/a.tmpl": `machine: {kubelet: {extraArgs: {node-labels: "{{ .data.label }}=a"}}}`,
 	})
-	running, err := machineconfig.Parse(s.render(t).Data())
+	running, err := machineconfig.Parse(s.Render(t).Data())
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if found, err := s.source.CheckChange(s.one(t), running, nil); err != nil || len(found) > 0 {
+	if found, err := s.Source.CheckChange(s.One(t), running, nil); err != nil || len(found) > 0 {
 		t.Errorf("the same label: error %v, findings:\n%s", err, found)
 	}
 
-	write(t, filepath.Join(s.dir, "p/private.data"), "label: node-role.kubernetes.io/hunter34\n")
-	if found, err := s.source.CheckChange(s.one(t), running, nil); err != nil || found.Count(inventory.Error) != 1 {
+	configtest.Write(t, filepath.Join(s.Dir, "p/private.data"), "label: node-role.kubernetes.io/hunter34\n")
+	if found, err := s.Source.CheckChange(s.One(t), running, nil); err != nil || found.Count(inventory.Error) != 1 {
 		t.Errorf("another label: error %v, findings:\n%s", err, found)
 	}
 }

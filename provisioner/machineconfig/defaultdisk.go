@@ -13,24 +13,24 @@ import (
 // `talosctl gen config` writes disk: /dev/sda, which stays in a config beside the selector that overrules it. Earlier
 // releases adopted it into a shared patch, although it may be a data disk (I16). A disk that nodes did use went into installDisk.
 func (c Config) defaultDiskFile(n inventory.Node) string {
-	r, install := c.of().recipe, c.Install()
+	r, install := c.Of().Recipe, c.Install()
 	if r == nil || !n.Install || n.InstallDisk+n.InstallDiskModel != "" || install.selectorNode != nil {
 		return ""
 	}
-	p := at(mainKind, "machine.install.disk")
-	if matchedPath.MatchString(install.Match) { // as `config migrate` writes it
-		p = at(unattendedKind, "provisioning.diskSelector.match")
+	p := At(MainKind, "machine.install.disk")
+	if MatchedPath.MatchString(install.Match) { // as `config migrate` writes it
+		p = At(UnattendedKind, "provisioning.diskSelector.match")
 	} else if install.Disk == "" {
 		return ""
 	}
-	for _, last := range slices.Backward(r.parts[1:]) {
-		line := last.lineOf(p.kind, p.path)
+	for _, last := range slices.Backward(r.Parts[1:]) {
+		line := last.lineOf(p.Kind, p.Path)
 		if line == 0 {
 			continue
 		}
-		isShared := slices.Contains(layersOf(n)[:nodeLayer], filepath.Base(filepath.Dir(last.file)))
-		if isShared && filepath.Base(last.file) == settingsFile && c.othersSelectDisks(n) {
-			return r.nameOf(last, line)
+		isShared := slices.Contains(LayersOf(n)[:NodeLayer], filepath.Base(filepath.Dir(last.File)))
+		if isShared && filepath.Base(last.File) == SettingsFile && c.othersSelectDisks(n) {
+			return r.NameOf(last, line)
 		}
 		break
 	}

@@ -28,7 +28,7 @@ func IsMirror(path string) bool { return strings.HasPrefix(path, arrayLink) }
 type array struct{ name, match, metadata string }
 
 func (f *facts) readArray(d *yaml.Node) {
-	f.arrays = append(f.arrays, array{scalar(d, "name"), strings.TrimSpace(scalar(d, "provisioning", "volumeSelector", "match")), scalar(d, "metadata")})
+	f.arrays = append(f.arrays, array{Scalar(d, "name"), strings.TrimSpace(Scalar(d, "provisioning", "volumeSelector", "match")), Scalar(d, "metadata")})
 }
 
 func (a array) says() string {
@@ -47,7 +47,7 @@ func (c Config) mirror() (array, bool) {
 		return array{}, false
 	}
 	matches, err := install.matcher()
-	for _, a := range c.of().facts.arrays {
+	for _, a := range c.Of().Facts.arrays {
 		if err != nil {
 			break
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -57,7 +58,7 @@ func TestI16TheDisksOfAMirrorAreCheckedInItsPlace(t *testing.T) {
 func TestValidationWarnsOfAMirrorThatCannotWork(t *testing.T) {
 	t.Parallel()
 	for _, patch := range []string{mirrorOf("!disk.rotational"), mirrorOf("disk.rotational") + `metadata: "1.2"`} {
-		if found := initialized(t, "v1.14.1", "v1.14", "installDisk: "+bootArray+"\n", inAll(patch)).check(t); having(found, inventory.RuleConfigDisk, inventory.Warning, "") != 3 {
+		if found := initialized(t, "v1.14.1", "v1.14", "installDisk: "+bootArray+"\n", inAll(patch)).Check(t); configtest.Having(found, inventory.RuleConfigDisk, inventory.Warning, "") != 3 {
 			t.Errorf("%s: %s", patch, found)
 		}
 	}

@@ -24,11 +24,11 @@ func (s Source) DiskOrigin(n inventory.Node) string {
 		o.File = filepath.Join(s.Inventory, o.File)
 		return field + " in " + o.String()
 	}
-	c, parts, err := s.read(n)
+	c, parts, err := s.ReadParts(n)
 	if err != nil {
 		return ""
 	}
-	kind, key, merged := mainKind, "machine.install.disk", false
+	kind, key, merged := MainKind, "machine.install.disk", false
 	switch install := c.Install(); {
 	case c.Mirrored():
 		kind, key = "RAIDArrayConfig", "provisioning.volumeSelector.match"
@@ -40,7 +40,7 @@ func (s Source) DiskOrigin(n inventory.Node) string {
 	var places []string
 	for _, p := range parts {
 		if line := p.lineOf(kind, strings.Split(key, ".")); line > 0 {
-			places = append(places, inventory.Origin{File: p.file, Line: p.writtenLine(line)}.String())
+			places = append(places, inventory.Origin{File: p.File, Line: p.writtenLine(line)}.String())
 		}
 	}
 	if len(places) == 0 {
@@ -53,24 +53,24 @@ func (s Source) DiskOrigin(n inventory.Node) string {
 }
 
 // lineOf returns the last line in which a config or patch sets a key in a kind of document, or 0.
-func (p part) lineOf(kind string, key []string) (line int) {
-	for d := range input.Documents(p.data) {
+func (p Part) lineOf(kind string, key []string) (line int) {
+	for d := range input.Documents(p.Data) {
 		if d.Err != nil || d.Root.Kind != yaml.SequenceNode {
 			break
 		}
 		for _, operation := range d.Root.Content { // a JSON patch
-			path := strings.Split(strings.TrimPrefix(scalar(operation, "path"), "/"), "/")
+			path := strings.Split(strings.TrimPrefix(Scalar(operation, "path"), "/"), "/")
 			shared := min(len(path), len(key))
-			value := find(find(operation, "value"), key[shared:]...)
-			if value != nil && scalar(operation, "op") != "test" && slices.Equal(path[:shared], key[:shared]) {
+			value := Find(Find(operation, "value"), key[shared:]...)
+			if value != nil && Scalar(operation, "op") != "test" && slices.Equal(path[:shared], key[:shared]) {
 				line = d.Before + value.Line
 			}
 		}
 		return line
 	}
-	documents, _ := documentsOf(p.data) // read has accepted them
+	documents, _ := DocumentsOf(p.Data) // read has accepted them
 	for _, d := range documents {
-		if value := find(d.root, key...); value != nil && d.kind == kind {
+		if value := Find(d.Root, key...); value != nil && d.Kind == kind {
 			line = d.before + value.Line
 		}
 	}
@@ -79,13 +79,13 @@ func (p part) lineOf(kind string, key []string) (line int) {
 
 // writtenLine returns where a line stands in the file, because a template adds and drops lines. It looks
 // for the same text, and then for the same key. It returns 0 unless exactly one line fits.
-func (p part) writtenLine(line int) int {
-	written, err := readFile(p.file)
-	filled := strings.Split(string(p.data), "\n")
+func (p Part) writtenLine(line int) int {
+	written, err := readFile(p.File)
+	filled := strings.Split(string(p.Data), "\n")
 	if err != nil || line > len(filled) {
 		return 0
 	}
-	if bytes.Equal(written, p.data) {
+	if bytes.Equal(written, p.Data) {
 		return line
 	}
 	lines := strings.Split(string(written), "\n")

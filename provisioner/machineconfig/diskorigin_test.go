@@ -3,6 +3,8 @@ package machineconfig_test
 import (
 	"strings"
 	"testing"
+
+	"github.com/talos-provision/provision/e2e/support/configtest"
 )
 
 func TestTheOriginOfTheInstallDiskIsTheLineThatChoseIt(t *testing.T) {
@@ -24,11 +26,11 @@ func TestTheOriginOfTheInstallDiskIsTheLineThatChoseIt(t *testing.T) {
 		"inventory":  {path, unrelated, "installDisk: /dev/sda", "installDisk in nodes/prod/n1.yaml:4"},
 		"no disk":    {"version: v1alpha1\n" + unrelated, unrelated, "", ""},
 	} {
-		s := newSite(t, map[string]string{
+		s := configtest.NewSite(t, map[string]string{
 			"base.yaml": tt.config, "patch.tmpl": tt.patch,
 			"nodes/prod/n1.yaml": "serial: SN-4711\nmachineConfig: ../../base.yaml\nconfigPatches: [../../patch.tmpl]\n" + tt.node,
 		})
-		if got := strings.ReplaceAll(s.source.DiskOrigin(s.one(t)), s.dir+"/", ""); got != tt.want {
+		if got := strings.ReplaceAll(s.Source.DiskOrigin(s.One(t)), s.Dir+"/", ""); got != tt.want {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)
 		}
 	}

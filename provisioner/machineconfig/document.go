@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 
 	"gopkg.in/yaml.v3"
 
@@ -12,29 +13,29 @@ import (
 
 const maxConfig = input.MaxConfig
 
-// mainKind is the kind of the document with machine and cluster, which has none.
-const mainKind = "v1alpha1"
+// MainKind is the kind of the document with machine and cluster, which has none.
+const MainKind = "v1alpha1"
 
-// document is one YAML document of a config.
-type document struct {
-	kind    string // or mainKind
-	content []byte // as it is written, without the separator
+// Document is one YAML document of a config.
+type Document struct {
+	Kind    string // or MainKind
+	Content []byte // as it is written, without the separator
 	before  int    // lines of the config before this document
-	root    *yaml.Node
+	Root    *yaml.Node
 }
 
-// documentsOf splits a config into its documents. It returns an error for invalid YAML, and if
+// DocumentsOf splits a config into its documents. It returns an error for invalid YAML, and if
 // there is no document.
-func documentsOf(data []byte) ([]document, error) {
+func DocumentsOf(data []byte) ([]Document, error) {
 	if len(data) > maxConfig {
 		return nil, fmt.Errorf("it has %d bytes, but Talos limits a machine config to %d", len(data), maxConfig)
 	}
-	var documents []document
+	var documents []Document
 	for d := range input.Documents(data) {
 		if err := checkMapping(d); err != nil {
 			return nil, err
 		}
-		documents = append(documents, document{kind: kindOf(d.Root), content: d.Text, before: d.Before, root: d.Root})
+		documents = append(documents, Document{Kind: kindOf(d.Root), Content: d.Text, before: d.Before, Root: d.Root})
 	}
 	if len(documents) == 0 {
 		return nil, errors.New("it is empty")
@@ -71,14 +72,14 @@ type atLine struct {
 func (e atLine) Error() string { return fmt.Sprintf("line %d: %s", e.line, e.message) }
 
 func kindOf(root *yaml.Node) string {
-	if kind := scalar(root, "kind"); kind != "" {
+	if kind := Scalar(root, "kind"); kind != "" {
 		return kind
 	}
-	return mainKind
+	return MainKind
 }
 
-// find follows keys through mappings. It returns nil if there is no such value.
-func find(node *yaml.Node, path ...string) *yaml.Node {
+// Find follows keys through mappings. It returns nil if there is no such value.
+func Find(node *yaml.Node, path ...string) *yaml.Node {
 	for _, key := range path {
 		if node == nil {
 			return nil
@@ -103,11 +104,31 @@ func find(node *yaml.Node, path ...string) *yaml.Node {
 	return node
 }
 
-// scalar returns the text of a value, or "".
-func scalar(node *yaml.Node, path ...string) string {
-	found := find(node, path...)
+// Scalar returns the text of a value, or "".
+func Scalar(node *yaml.Node, path ...string) string {
+	found := Find(node, path...)
 	if found == nil || found.Kind != yaml.ScalarNode || found.ShortTag() == "!!null" {
 		return ""
 	}
 	return found.Value
+}
+
+// Below returns the part of a key's path that lies in the document. A hidden name stands for every document of its kind.
+func (d Document) Below(path string) (rest string, inside bool) {
+	if d.Kind == MainKind {
+		return path, true
+	}
+	for _, name := range []string{"[" + d.ID().Name + "]", "[…]", ""} {
+		if rest, inside := CutKey(path, d.Kind+name); inside {
+			return rest, true
+		}
+	}
+	return "", false
+}
+
+func CutKey(path, key string) (rest string, found bool) {
+	if path == key {
+		return "", true
+	}
+	return strings.CutPrefix(path, key+".")
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -12,7 +13,7 @@ const sopsValue = "ENC[AES256_GCM,data:hunter2=,iv:aXY=,tag:dGFn,type:str]"
 // encryptedFiles contain a file by tool and by how much of it is encrypted, with the expected
 // message after its name.
 var encryptedFiles = map[string]struct{ text, want string }{
-	"sops, keys only":        {"machine:\n  ca:\n    crt: " + authority + "\n    key: " + sopsValue + "\n", ":4: machine.ca.key is encrypted with sops"},
+	"sops, keys only":        {"machine:\n  ca:\n    crt: " + configtest.Authority + "\n    key: " + sopsValue + "\n", ":4: machine.ca.key is encrypted with sops"},
 	"sops, in a list":        {"machine:\n  acceptedCAs:\n  - crt: \"" + sopsValue + "\"\n", ":3: machine.acceptedCAs.crt is encrypted with sops"},
 	"sops, second document":  {"machine: {type: worker}\n---\nkind: RegistryAuthConfig\npassword: " + sopsValue + "\n", ":4: password is encrypted with sops"},
 	"sops, its key alone":    {"machine: {type: worker}\nsops:\n    version: 3.9.0\n", ":2: it is encrypted with sops"},
@@ -38,10 +39,10 @@ func TestEncryptedFilesAreRefusedByFileLineAndTool(t *testing.T) {
 		} {
 			t.Run(name+" as "+field, func(t *testing.T) {
 				t.Parallel()
-				files["f.yaml"], files["c.yaml"] = tc.text, small
-				s := newSite(t, files)
+				files["f.yaml"], files["c.yaml"] = tc.text, configtest.Small
+				s := configtest.NewSite(t, files)
 				var found inventory.Findings
-				for _, f := range s.check(t) {
+				for _, f := range s.Check(t) {
 					if f.Rule == inventory.RuleConfigSecret {
 						found = append(found, f)
 					}
@@ -49,10 +50,10 @@ func TestEncryptedFilesAreRefusedByFileLineAndTool(t *testing.T) {
 				if len(found) != 1 || found[0].Severity != inventory.Error || found[0].Field != field || found[0].Line == 0 || strings.Contains(found.String(), "hunter2") {
 					t.Fatalf("findings:\n%s", found)
 				}
-				contains(t, found[0].Message, "/f.yaml"+tc.want)
-				contains(t, found[0].Hint, "exec:")
+				configtest.Contains(t, found[0].Message, "/f.yaml"+tc.want)
+				configtest.Contains(t, found[0].Hint, "exec:")
 				if field != "talosconfig" {
-					contains(t, s.refused(t), "/f.yaml"+tc.want)
+					configtest.Contains(t, s.Refused(t), "/f.yaml"+tc.want)
 				}
 			})
 		}
@@ -63,9 +64,9 @@ func TestEncryptedFilesAreRefusedByFileLineAndTool(t *testing.T) {
 // not a value.
 func TestWhatIsEncryptedForGoodIsTaken(t *testing.T) {
 	t.Parallel()
-	text := small + "# key was " + sopsValue + ", see sops: and !vault\n"
+	text := configtest.Small + "# key was " + sopsValue + ", see sops: and !vault\n"
 	text = strings.Replace(text, "type: worker", `type: worker, files: [{path: /var/a, op: create, content: "-----BEGIN AGE ENCRYPTED FILE-----\nx"}]`, 1)
-	if got := newSite(t, map[string]string{"nodes/k8s/n1.yaml": "machineConfig: ../../c.yaml\n", "c.yaml": text}).render(t).Data(); string(got) != text {
+	if got := configtest.NewSite(t, map[string]string{"nodes/k8s/n1.yaml": "machineConfig: ../../c.yaml\n", "c.yaml": text}).Render(t).Data(); string(got) != text {
 		t.Errorf("config is %q", got)
 	}
 }

@@ -20,14 +20,14 @@ type facts struct {
 	machineCA   string // certificate as PEM in base64
 	install     Install
 	arrays      []array
-	subnets     subnets
-	links       links
+	Subnets     subnets
+	Links       links
 	plugin      plugin
 	late        late
 	newKeys     []newKey
 	// These are not from the config: see Config.RunningAs, Config.RunningOn and Config.RunningWith.
-	observedHostname, observedVersion string
-	hardware                          effective.Hardware
+	ObservedHostname, ObservedVersion string
+	Hardware                          effective.Hardware
 }
 
 // Install is what a config says about the installation.
@@ -44,30 +44,30 @@ type Install struct {
 	bothForms    bool
 }
 
-const unattendedKind = "UnattendedInstallConfig"
+const UnattendedKind = "UnattendedInstallConfig"
 
 // readers read values from each kind of document. New versions of Talos move parts of the v1alpha1
 // document into their own kinds.
 var readers = map[string]func(*facts, *yaml.Node){
-	mainKind:            (*facts).readV1Alpha1,
-	"HostnameConfig":    func(f *facts, d *yaml.Node) { setText(&f.hostname, scalar(d, "hostname")) },
-	"KubeletConfig":     func(f *facts, d *yaml.Node) { setText(&f.kubernetes, versionOfImage(scalar(d, "image"))) },
+	MainKind:            (*facts).readV1Alpha1,
+	"HostnameConfig":    func(f *facts, d *yaml.Node) { setText(&f.hostname, Scalar(d, "hostname")) },
+	"KubeletConfig":     func(f *facts, d *yaml.Node) { setText(&f.kubernetes, versionOfImage(Scalar(d, "image"))) },
 	"KubeClusterConfig": (*facts).readKubeCluster,
-	"KubeNetworkConfig": func(f *facts, d *yaml.Node) { f.subnets.read(d) },
+	"KubeNetworkConfig": func(f *facts, d *yaml.Node) { f.Subnets.read(d) },
 	"RAIDArrayConfig":   (*facts).readArray,
-	unattendedKind:      (*facts).readUnattended,
+	UnattendedKind:      (*facts).readUnattended,
 }
 
-func factsOf(documents []document) facts {
-	f := facts{images: tree(documents).componentImages()}
+func factsOf(documents []Document) facts {
+	f := facts{images: Tree(documents).componentImages()}
 	for _, d := range documents {
-		f.kinds = append(f.kinds, d.kind)
-		f.links.read(d.kind, d.root)
-		f.plugin.read(d.kind, d.root)
-		f.late.read(d.kind, d.root)
-		f.newKeys = append(f.newKeys, newKeysIn(d.kind, d.root)...)
-		if read := readers[d.kind]; read != nil {
-			read(&f, d.root)
+		f.kinds = append(f.kinds, d.Kind)
+		f.Links.read(d.Kind, d.Root)
+		f.plugin.read(d.Kind, d.Root)
+		f.late.read(d.Kind, d.Root)
+		f.newKeys = append(f.newKeys, newKeysIn(d.Kind, d.Root)...)
+		if read := readers[d.Kind]; read != nil {
+			read(&f, d.Root)
 		}
 	}
 	return f
@@ -80,28 +80,28 @@ func setText(target *string, value string) {
 }
 
 func (f *facts) readV1Alpha1(d *yaml.Node) {
-	setText(&f.machineType, scalar(d, "machine", "type"))
-	setText(&f.hostname, scalar(d, "machine", "network", "hostname"))
-	setText(&f.kubernetes, versionOfImage(scalar(d, "machine", "kubelet", "image")))
-	setText(&f.endpoint, scalar(d, "cluster", "controlPlane", "endpoint"))
-	setText(&f.machineCA, scalar(d, "machine", "ca", "crt"))
-	f.subnets.read(find(d, "cluster", "network"))
-	install := find(d, "machine", "install")
+	setText(&f.machineType, Scalar(d, "machine", "type"))
+	setText(&f.hostname, Scalar(d, "machine", "network", "hostname"))
+	setText(&f.kubernetes, versionOfImage(Scalar(d, "machine", "kubelet", "image")))
+	setText(&f.endpoint, Scalar(d, "cluster", "controlPlane", "endpoint"))
+	setText(&f.machineCA, Scalar(d, "machine", "ca", "crt"))
+	f.Subnets.read(Find(d, "cluster", "network"))
+	install := Find(d, "machine", "install")
 	if install == nil || install.Kind != yaml.MappingNode || len(install.Content) == 0 {
 		return
 	}
 	f.install.bothForms = f.install.Given
 	f.install.Given = true
-	f.install.Disk = scalar(install, "disk")
-	f.install.Image = scalar(install, "image")
-	f.install.Wipe = isTrue(scalar(install, "wipe"))
-	f.install.UKICmdline = isTrue(scalar(install, "grubUseUKICmdline"))
-	if args := find(install, "extraKernelArgs"); args != nil {
+	f.install.Disk = Scalar(install, "disk")
+	f.install.Image = Scalar(install, "image")
+	f.install.Wipe = IsTrue(Scalar(install, "wipe"))
+	f.install.UKICmdline = IsTrue(Scalar(install, "grubUseUKICmdline"))
+	if args := Find(install, "extraKernelArgs"); args != nil {
 		for _, arg := range args.Content {
 			f.install.ExtraArgs = append(f.install.ExtraArgs, arg.Value)
 		}
 	}
-	if selector := find(install, "diskSelector"); selector != nil && selector.Kind == yaml.MappingNode && len(selector.Content) > 0 {
+	if selector := Find(install, "diskSelector"); selector != nil && selector.Kind == yaml.MappingNode && len(selector.Content) > 0 {
 		f.install.selectorNode = selector
 		f.install.Selector = map[string]string{}
 		for i := 0; i+1 < len(selector.Content); i += 2 {
@@ -111,21 +111,21 @@ func (f *facts) readV1Alpha1(d *yaml.Node) {
 }
 
 func (f *facts) readKubeCluster(d *yaml.Node) {
-	setText(&f.endpoint, scalar(d, "endpoint"))
+	setText(&f.endpoint, Scalar(d, "endpoint"))
 }
 
 // readUnattended reads the document that replaces machine.install since Talos 1.14.
 func (f *facts) readUnattended(d *yaml.Node) {
 	f.install.bothForms = f.install.Given
 	f.install.Given = true
-	f.install.Image = scalar(d, "installer", "image")
-	f.install.Match = strings.TrimSpace(scalar(d, "provisioning", "diskSelector", "match"))
-	wipe := scalar(d, "provisioning", "wipe")
-	f.install.Wipe = wipe == "" || isTrue(wipe) // this document wipes by default
+	f.install.Image = Scalar(d, "installer", "image")
+	f.install.Match = strings.TrimSpace(Scalar(d, "provisioning", "diskSelector", "match"))
+	wipe := Scalar(d, "provisioning", "wipe")
+	f.install.Wipe = wipe == "" || IsTrue(wipe) // this document wipes by default
 }
 
-// isTrue parses a boolean like Talos, which also accepts the words of YAML 1.1.
-func isTrue(value string) bool {
+// IsTrue parses a boolean like Talos, which also accepts the words of YAML 1.1.
+func IsTrue(value string) bool {
 	switch strings.ToLower(value) {
 	case "true", "yes", "on", "y":
 		return true

@@ -1,11 +1,15 @@
 package machineconfig_test
 
-import "testing"
+import (
+	"testing"
 
-func siteWith(t *testing.T, config string) site {
+	"github.com/talos-provision/provision/e2e/support/configtest"
+)
+
+func siteWith(t *testing.T, config string) configtest.Site {
 	t.Helper()
-	return newSite(t, map[string]string{
-		"nodes/_defaults.yaml": "talosVersion: v1.14.1\nschematicID: " + vanilla + "\nmachineConfig: ../c.yaml\n",
+	return configtest.NewSite(t, map[string]string{
+		"nodes/_defaults.yaml": "talosVersion: v1.14.1\nschematicID: " + configtest.Vanilla + "\nmachineConfig: ../c.yaml\n",
 		"nodes/k8s/n1.yaml":    "serial: S-1\n", "c.yaml": config,
 	})
 }
@@ -13,7 +17,7 @@ func siteWith(t *testing.T, config string) site {
 func TestEndpointAndWipeAreReadFromBothForms(t *testing.T) {
 	t.Parallel()
 	const (
-		machine = "version: v1alpha1\nmachine: {type: worker, ca: {crt: " + authority + "}"
+		machine = "version: v1alpha1\nmachine: {type: worker, ca: {crt: " + configtest.Authority + "}"
 		cluster = "}\ncluster: {clusterName: prod, controlPlane: {endpoint: 'https://10.0.0.1:6443'}}\n"
 		newer   = "}\ncluster: {id: abc}\n---\napiVersion: v1alpha1\nkind: KubeClusterConfig\nclusterName: prod\nendpoint: https://10.0.0.1:6443\n" +
 			"---\napiVersion: v1alpha1\nkind: UnattendedInstallConfig\nprovisioning:\n  diskSelector: {match: disk.transport == 'nvme'}\n"
@@ -24,7 +28,7 @@ func TestEndpointAndWipeAreReadFromBothForms(t *testing.T) {
 		machine + newer:                     true,
 		machine + newer + "  wipe: false\n": false,
 	} {
-		c := siteWith(t, config).render(t)
+		c := siteWith(t, config).Render(t)
 		if c.Endpoint() != "https://10.0.0.1:6443" || c.Install().Wipe != wipe {
 			t.Errorf("endpoint %q and wipe %t of:\n%s", c.Endpoint(), c.Install().Wipe, config)
 		}

@@ -23,7 +23,7 @@ func (s Source) review(n inventory.Node) (inventory.Findings, member) {
 	if n.Damaged() { // any finding could be a consequence of the error in the inventory
 		return nil, member{node: n}
 	}
-	c, parts, err := s.read(n)
+	c, parts, err := s.ReadParts(n)
 	todo, lacks, checkable := s.unfinished(n, c)
 	if !checkable {
 		return todo, member{node: n}
@@ -39,7 +39,7 @@ func (s Source) review(n inventory.Node) (inventory.Findings, member) {
 	if lacks {
 		ofWhole = append(slices.DeleteFunc(ofWhole, func(f inventory.Finding) bool { return f.Rule == inventory.RuleConfigDisk }), todo...)
 	}
-	documents, _ := documentsOf(c.Data()) // Parse has accepted them
+	documents, _ := DocumentsOf(c.Data()) // Parse has accepted them
 	m := member{node: n, unnamed: len(parts) > 0 && c.Hostname() == ""}
 	if s.leftOut == nil || len(s.leftOut.findings) == 0 { // otherwise its authority may be a stand-in
 		m.config = c.machineCA()
@@ -111,12 +111,12 @@ func sameCluster(members []member) inventory.Findings {
 }
 
 // Authority returns machine.ca.crt, the authority of the Talos API, or "".
-func (c Config) Authority() string { return c.of().facts.machineCA }
+func (c Config) Authority() string { return c.Of().Facts.machineCA }
 
 // ClusterFingerprint returns a hash of Talos' cluster ID, which no rotation changes, or "" if the config has none.
 func (c Config) ClusterFingerprint() string {
-	documents, _ := documentsOf(c.Data()) // Parse has read it
-	id := scalar(tree(documents).first("DiscoveryIdentityConfig.clusterID", "cluster.id"))
+	documents, _ := DocumentsOf(c.Data()) // Parse has read it
+	id := Scalar(Tree(documents).First("DiscoveryIdentityConfig.clusterID", "cluster.id"))
 	if id == "" {
 		return ""
 	}
@@ -150,12 +150,12 @@ func (s Source) checkTalosconfig(m *member, c Config) (faults inventory.Findings
 	if err != nil {
 		return nil, err
 	}
-	file, data := p.file, p.data
+	file, data := p.File, p.Data
 	config, err := clientconfig.FromBytes(data)
 	if err != nil || config.Contexts[config.Context] == nil {
 		return nil, problem(n, "talosconfig", inventory.RuleConfigSyntax, "create it with talosctl config, or with provision cluster init", "%s is not a talosconfig with a current context", file)
 	}
-	if b := c.sourceBundle(); replacesTalosconfig(b, config) {
+	if b := c.SourceBundle(); replacesTalosconfig(b, config) {
 		return retiredTalosconfig(n, file, b), nil
 	}
 	authority := config.Contexts[talos.ChooseContext(config, c.Authority())].CA

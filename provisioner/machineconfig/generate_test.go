@@ -16,6 +16,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"github.com/siderolabs/talos/pkg/machinery/config/validation"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -38,7 +39,7 @@ func TestGeneratedConfigsSuitTheirVersionOfTalos(t *testing.T) {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			files := generated(t, machineconfig.Cluster{TalosVersion: version})
-			defaults := "talosVersion: " + version + "\nschematicID: " + vanilla + "\nmachineConfig: ../configs/{{ .labels.role }}.yaml\n" +
+			defaults := "talosVersion: " + version + "\nschematicID: " + configtest.Vanilla + "\nmachineConfig: ../configs/{{ .labels.role }}.yaml\n" +
 				"configPatches: [../configs/node.yaml.tmpl]\ntalosconfig: ../configs/talosconfig\nnetmask: 255.255.255.0\ngateway: 10.20.0.1\ninterface: eth0\ndns0: 1.1.1.1\nntp: 10.20.0.1\n"
 			tree := map[string]string{
 				"nodes/_defaults.yaml":         defaults,
@@ -48,12 +49,12 @@ func TestGeneratedConfigsSuitTheirVersionOfTalos(t *testing.T) {
 			for name, text := range files {
 				tree["configs/"+name] = text
 			}
-			s := newSite(t, tree)
-			if findings := s.check(t); len(findings) > 0 {
+			s := configtest.NewSite(t, tree)
+			if findings := s.Check(t); len(findings) > 0 {
 				t.Errorf("findings:\n%s", findings)
 			}
-			for _, n := range s.nodes(t) {
-				c, _, err := s.source.Render(n)
+			for _, n := range s.Nodes(t) {
+				c, _, err := s.Source.Render(n)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -64,7 +65,7 @@ func TestGeneratedConfigsSuitTheirVersionOfTalos(t *testing.T) {
 				if version == "v1.14.1" {
 					disk = `disk.dev_path == "/dev/sda"`
 				}
-				want := []string{n.Name, machineconfig.InstallerImage(version, vanilla, false), disk}
+				want := []string{n.Name, machineconfig.InstallerImage(version, configtest.Vanilla, false), disk}
 				got := []string{c.Hostname(), c.Install().Image, c.Install().Disk + c.Install().Match}
 				if diff := cmp.Diff(want, got); diff != "" {
 					t.Errorf("%s (-want +got):\n%s", n.Name, diff)
@@ -76,7 +77,7 @@ func TestGeneratedConfigsSuitTheirVersionOfTalos(t *testing.T) {
 				if _, err := provider.ValidateAsClient(metal{}, validation.WithLocal()); err != nil { // the library is of another version
 					t.Errorf("%s: Talos refuses it: %v", n.Name, err)
 				}
-				contains(t, string(c.Data()), n.IP+"/24", "10.20.0.1", "1.1.1.1", "https://10.20.0.10:6443", "k8s-prod")
+				configtest.Contains(t, string(c.Data()), n.IP+"/24", "10.20.0.1", "1.1.1.1", "https://10.20.0.10:6443", "k8s-prod")
 			}
 		})
 	}
@@ -142,7 +143,7 @@ func TestClustersThatCannotBeAreRefused(t *testing.T) {
 			if err == nil {
 				t.Fatal("accepted")
 			}
-			contains(t, err.Error(), tc.want)
+			configtest.Contains(t, err.Error(), tc.want)
 			if strings.Contains(err.Error(), "hunter2") {
 				t.Errorf("the error repeats a password: %v", err)
 			}
@@ -167,7 +168,7 @@ func TestNoMachineIsInTheSubnetsOfItsCluster(t *testing.T) {
 	}
 	files := generated(t, machineconfig.Cluster{TalosVersion: "v1.13.9", Nodes: []string{"10.98.0.11"}, PodSubnet: "172.20.0.0/16", ServiceSubnet: "172.30.0.0/16"})
 	for _, name := range []string{machineconfig.ControlPlaneFile, machineconfig.WorkerFile} {
-		contains(t, files[name], "- 172.20.0.0/16", "- 172.30.0.0/16")
+		configtest.Contains(t, files[name], "- 172.20.0.0/16", "- 172.30.0.0/16")
 	}
 }
 
@@ -178,12 +179,12 @@ func TestAConfigTellsWhetherItBringsANetworkPlugin(t *testing.T) {
 		config string
 		want   bool
 	}{
-		"as generated":       {small, true},
-		"flannel":            {strings.Replace(small, "cluster: {", "cluster: {network: {cni: {name: flannel}}, ", 1), true},
-		"none":               {strings.Replace(small, "cluster: {", "cluster: {network: {cni: {name: none}}, ", 1), false},
-		"none and manifests": {strings.Replace(small, "cluster: {", "cluster: {inlineManifests: [{name: cilium, contents: 'a: b'}], network: {cni: {name: none}}, ", 1), true},
-		"1.14, flannel":      {small + "---\nkind: KubeNetworkConfig\n---\nkind: KubeFlannelCNIConfig\n", true},
-		"1.14, none":         {small + "---\nkind: KubeNetworkConfig\n", false},
+		"as generated":       {configtest.Small, true},
+		"flannel":            {strings.Replace(configtest.Small, "cluster: {", "cluster: {network: {cni: {name: flannel}}, ", 1), true},
+		"none":               {strings.Replace(configtest.Small, "cluster: {", "cluster: {network: {cni: {name: none}}, ", 1), false},
+		"none and manifests": {strings.Replace(configtest.Small, "cluster: {", "cluster: {inlineManifests: [{name: cilium, contents: 'a: b'}], network: {cni: {name: none}}, ", 1), true},
+		"1.14, flannel":      {configtest.Small + "---\nkind: KubeNetworkConfig\n---\nkind: KubeFlannelCNIConfig\n", true},
+		"1.14, none":         {configtest.Small + "---\nkind: KubeNetworkConfig\n", false},
 	} {
 		c, err := machineconfig.Parse([]byte(tc.config))
 		if err != nil || c.BringsNetwork() != tc.want {
@@ -230,7 +231,7 @@ func TestSecretsAreUsedAgain(t *testing.T) {
 
 func TestWhatAreNoSecretsIsToldWithoutRepeatingIt(t *testing.T) {
 	t.Parallel()
-	whole, err := bundle()
+	whole, err := configtest.Bundle()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -246,12 +247,12 @@ func TestWhatAreNoSecretsIsToldWithoutRepeatingIt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			file := filepath.Join(t.TempDir(), "secrets.yaml")
-			write(t, file, tc.text)
+			configtest.Write(t, file, tc.text)
 			_, err := machineconfig.Cluster{Name: "c", Endpoint: "https://10.0.0.1:6443", TalosVersion: "v1.13.9", Secrets: file}.Generate()
 			if err == nil {
 				t.Fatal("accepted")
 			}
-			contains(t, err.Error(), tc.want, file)
+			configtest.Contains(t, err.Error(), tc.want, file)
 			if strings.Contains(err.Error(), "hunter2") {
 				t.Errorf("the error repeats a secret: %v", err)
 			}
@@ -295,7 +296,7 @@ func TestFilesAreForTheirOwnerAloneAndOverwriteNothing(t *testing.T) {
 	if err == nil {
 		t.Fatal("files were overwritten")
 	}
-	contains(t, err.Error(), "nothing was written", "exists")
+	configtest.Contains(t, err.Error(), "nothing was written", "exists")
 	after, err := os.ReadFile(filepath.Join(dir, "secrets.yaml"))
 	if err != nil || string(before) != string(after) {
 		t.Errorf("secrets.yaml changed (error %v)", err)
@@ -329,17 +330,17 @@ func TestTheNodePatchWorksWithoutMACsWithIPv6AndWithDHCP(t *testing.T) {
 	files := func(node string) map[string]string {
 		return map[string]string{
 			"nodes/k8s/n1.yaml": "machineConfig: ../../c.yaml\nconfigPatches: [../../node.yaml.tmpl]\n" + node,
-			"c.yaml":            small, "node.yaml.tmpl": patch,
+			"c.yaml":            configtest.Small, "node.yaml.tmpl": patch,
 		}
 	}
-	booted, err := newSite(t, files("ip: 10.0.0.2/24\n")).render(t).BootedFrom(secondCard)
+	booted, err := configtest.NewSite(t, files("ip: 10.0.0.2/24\n")).Render(t).BootedFrom(secondCard)
 	if err != nil {
 		t.Fatal(err)
 	}
-	contains(t, string(booted.Data()), "permanentAddr: "+secondCard)
-	mac := newSite(t, files("ip: fd00::2\nnetmask: 64\ngateway: fd00::1\nmac: 0c:c4:7a:00:00:01\ndns0: '2606:4700:4700::1111'\nntp: fd00::1\n")).render(t)
-	contains(t, string(mac.Data()), "permanentAddr: 0c:c4:7a:00:00:01", "fd00::2/64", "::/0")
-	dhcp := string(newSite(t, files("")).render(t).Data())
+	configtest.Contains(t, string(booted.Data()), "permanentAddr: "+secondCard)
+	mac := configtest.NewSite(t, files("ip: fd00::2\nnetmask: 64\ngateway: fd00::1\nmac: 0c:c4:7a:00:00:01\ndns0: '2606:4700:4700::1111'\nntp: fd00::1\n")).Render(t)
+	configtest.Contains(t, string(mac.Data()), "permanentAddr: 0c:c4:7a:00:00:01", "fd00::2/64", "::/0")
+	dhcp := string(configtest.NewSite(t, files("")).Render(t).Data())
 	if strings.Contains(dhcp, "interfaces:") || !strings.Contains(dhcp, "hostname: n1") {
 		t.Errorf("a node that asks DHCP gets %s", dhcp)
 	}

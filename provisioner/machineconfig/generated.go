@@ -19,8 +19,8 @@ import (
 	"github.com/talos-provision/provision/inventory"
 )
 
-// inventoryPart names the values of the inventory in messages.
-const inventoryPart = "the config that the inventory generates"
+// InventoryPart names the values of the inventory in messages.
+const InventoryPart = "the config that the inventory generates"
 
 // made has configs by their inputs, because a plan needs each one several times.
 var made = memo.Table[Config]{Keep: 5 * time.Minute, Size: 2048}
@@ -34,12 +34,12 @@ func (s Source) generate(n inventory.Node) (Config, []patch, error) {
 	}
 	bundle, from, err := s.bundle(n)
 	if s.leftOut.skips(err) {
-		bundle, err = standIn()
+		bundle, err = StandIn()
 	}
 	if err != nil {
 		return Config{}, nil, err
 	}
-	key := memo.KeyOf("generated", string(from.data), n.Cluster, n.ClusterEndpoint, n.VersionContract, n.KubernetesVersion, n.MachineType(), n.InstallDisk, s.installer(n), strings.Join(n.LegacySections, " "))
+	key := memo.KeyOf("generated", string(from.Data), n.Cluster, n.ClusterEndpoint, n.VersionContract, n.KubernetesVersion, n.MachineType(), n.InstallDisk, s.installer(n), strings.Join(n.LegacySections, " "))
 	base, err := made.Get(key, func() (Config, error) {
 		c, err := s.generateBase(n, &bundle.Bundle, contract)
 		if err != nil {
@@ -48,14 +48,14 @@ func (s Source) generate(n inventory.Node) (Config, []patch, error) {
 		return c.withAccepted(bundle)
 	})
 	if err != nil {
-		return Config{}, nil, problem(n, "secretsBundle", inventory.RuleConfigInputs, "", "the machine config of %s cannot be generated: %w", n.ID(), redacted(err))
+		return Config{}, nil, problem(n, "secretsBundle", inventory.RuleConfigInputs, "", "the machine config of %s cannot be generated: %w", n.ID(), Redacted(err))
 	}
 	own, err := generatePatch(n, base, n.VersionContract)
 	if err != nil {
 		return Config{}, nil, problem(n, "ip", inventory.RuleConfigInputs, "fix or remove it", "%w", err)
 	}
 	patches, err := ownPatch(own)
-	return base.generatedFrom(from.data), patches, err
+	return base.generatedFrom(from.Data), patches, err
 }
 
 func ownPatch(text string) ([]patch, error) {
@@ -63,20 +63,20 @@ func ownPatch(text string) ([]patch, error) {
 		return nil, nil
 	}
 	loaded, err := configpatcher.LoadPatch([]byte(text))
-	return []patch{{part: part{field: "secretsBundle", file: inventoryPart, data: []byte(text)}, steps: []configpatcher.Patch{loaded}}}, err
+	return []patch{{Part: Part{field: "secretsBundle", File: InventoryPart, Data: []byte(text)}, steps: []configpatcher.Patch{loaded}}}, err
 }
 
 // contractOf checks the values that a config is generated from, and returns its version contract.
 func contractOf(n inventory.Node) (*config.VersionContract, error) {
 	contract, err := config.ParseContractFromVersion(n.VersionContract)
-	runs, _ := parseVersion(n.TalosVersion)
-	switch errEndpoint := checkEndpoint(n.ClusterEndpoint); {
+	runs, _ := ParseVersion(n.TalosVersion)
+	switch errEndpoint := CheckEndpoint(n.ClusterEndpoint); {
 	case n.Labels["role"] == "":
 		return nil, noRole(n)
 	case n.MachineType() == "":
 		return nil, problem(n, "labels.role", inventory.RuleConfigType, "use worker or controlplane", "%s has the role %q, for which no machine config can be generated", n.ID(), n.Labels["role"])
-	case err != nil || contract.Minor > newestKnown:
-		return nil, problem(n, "versionContract", inventory.RuleConfigInputs, fmt.Sprintf("use the minor Talos version that the cluster was created with, at most v1.%d", newestKnown), "this version of provision cannot generate configs for the version contract %q", n.VersionContract)
+	case err != nil || contract.Minor > NewestKnown:
+		return nil, problem(n, "versionContract", inventory.RuleConfigInputs, fmt.Sprintf("use the minor Talos version that the cluster was created with, at most v1.%d", NewestKnown), "this version of provision cannot generate configs for the version contract %q", n.VersionContract)
 	case contract.Minor > runs[1]:
 		return nil, problem(n, "versionContract", inventory.RuleConfigInputs, "use the minor Talos version that the cluster was created with", "the version contract %s is newer than Talos %s of %s", n.VersionContract, n.TalosVersion, n.ID())
 	case errEndpoint != nil:
@@ -139,11 +139,11 @@ func (s Source) installer(n inventory.Node) string {
 // generator leaves the image out together with the disk.
 func (s Source) withInstaller(n inventory.Node, c Config) (Config, error) {
 	install := c.Install()
-	if !install.Given || install.Image != "" || !installable(n) {
+	if !install.Given || install.Image != "" || !Installable(n) {
 		return c, nil
 	}
 	var p generatedPatch
-	if c.hasKind(unattendedKind) {
+	if c.HasKind(UnattendedKind) {
 		p.documents = append(p.documents, installerPatch(c, s.installer(n)))
 	} else {
 		p.Machine.Install.Image = s.installer(n)

@@ -19,7 +19,7 @@ type Patch struct {
 
 // Patches returns the patches of a node whose config is generated, in their order.
 func (s Source) Patches(n inventory.Node) (all []Patch, err error) {
-	s.filled = new([]part)
+	s.filled = new([]Part)
 	defer func() { err = s.withoutSecretData(err) }()
 	data, err := s.readData(n)
 	if s.data = &data; err == nil {
@@ -43,7 +43,7 @@ func (s Source) Patches(n inventory.Node) (all []Patch, err error) {
 			if err != nil {
 				return nil, err
 			}
-			all = append(all, Patch{r, l, written.data, filled.data, filled.isTemplate(), filled.protected})
+			all = append(all, Patch{r, l, written.Data, filled.Data, filled.isTemplate(), filled.Protected})
 		}
 	}
 	return all, nil
@@ -52,7 +52,7 @@ func (s Source) Patches(n inventory.Node) (all []Patch, err error) {
 // PreviewPatches is Preview for a node that had these patches instead of its own. Their Filled is not read.
 func (s Source) PreviewPatches(n inventory.Node, patches []Patch) (Config, inventory.Findings, error) {
 	s.given = new(slices.Clone(patches))
-	c, parts, err := s.read(n)
+	c, parts, err := s.ReadParts(n)
 	if err != nil || len(parts) == 0 {
 		return Config{}, nil, err
 	}
@@ -62,13 +62,13 @@ func (s Source) PreviewPatches(n inventory.Node, patches []Patch) (Config, inven
 func (s Source) givenPatches(n inventory.Node) (patches []patch, err error) {
 	used := &allowance{}
 	for _, given := range *s.given {
-		p := part{field: given.Reference.Field, file: given.Location.String(), data: given.Text, protected: given.Protected}
+		p := Part{field: given.Reference.Field, File: given.Location.String(), Data: given.Text, Protected: given.Protected}
 		if given.Template {
 			if p, err = s.fillTemplate(n, p); err != nil {
 				return nil, err
 			}
 		}
-		if isEmpty(p.data) {
+		if isEmpty(p.Data) {
 			continue
 		}
 		next, err := s.parsePatch(n, given.Reference, given.Location, p, used)

@@ -10,16 +10,16 @@ import (
 
 // Identity returns what no other cluster should have. It is empty if the config cannot be read.
 func (c Config) Identity() rotation.Identity {
-	s, err := c.effectiveSettings()
+	s, err := c.EffectiveSettings()
 	if err != nil {
 		return rotation.Identity{}
 	}
 	id := rotation.Identity{ClusterID: c.ClusterFingerprint(), CAs: map[string]string{}}
 	for _, name := range []string{rotation.TalosCA, rotation.KubernetesCA, rotation.AggregatorCA} {
-		id.CAs[name] = rotation.ID(name, rotation.Value{Crt: s.textAt(trustPlaces[name].issuer)})
+		id.CAs[name] = rotation.ID(name, rotation.Value{Crt: s.TextAt(TrustPlaces[name].Issuer)})
 	}
-	id.CAs[rotation.EtcdCA] = rotation.ID(rotation.EtcdCA, rotation.Value{Crt: s.textAt("EtcdCAConfig.issuingCA.cert")})
-	id.Discovers = len(items(s.first("DiscoveryServiceConfig.endpoint"))) > 0
+	id.CAs[rotation.EtcdCA] = rotation.ID(rotation.EtcdCA, rotation.Value{Crt: s.TextAt("EtcdCAConfig.issuingCA.cert")})
+	id.Discovers = len(Items(s.First("DiscoveryServiceConfig.endpoint"))) > 0
 	return id
 }
 

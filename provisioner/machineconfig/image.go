@@ -14,9 +14,9 @@ import (
 type installerImage struct {
 	platform   string // "metal"; "" in the older form
 	secureBoot bool
-	schematic  string // 64 hex digits; "" when the name has none
-	tag        string
-	release    bool // siderolabs/installer
+	Schematic  string // 64 hex digits; "" when the name has none
+	Tag        string
+	Release    bool // siderolabs/installer
 }
 
 var (
@@ -24,17 +24,17 @@ var (
 	schematicName = regexp.MustCompile(`^[0-9a-f]{64}$`)
 )
 
-// parseImage parses an image name. ok is false if it is not the name of an installer.
-func parseImage(name string) (image installerImage, ok bool) {
+// ParseImage parses an image name. ok is false if it is not the name of an installer.
+func ParseImage(name string) (image installerImage, ok bool) {
 	name, _, _ = strings.Cut(name, "@")
 	slash := strings.LastIndexByte(name, '/')
 	if colon := strings.LastIndexByte(name, ':'); colon > slash {
-		image.tag = name[colon+1:]
+		image.Tag = name[colon+1:]
 		name = name[:colon]
 	}
 	parts := strings.Split(name, "/")
 	if last := parts[len(parts)-1]; schematicName.MatchString(last) {
-		image.schematic = last
+		image.Schematic = last
 		parts = parts[:len(parts)-1]
 	}
 	if len(parts) == 0 {
@@ -45,7 +45,7 @@ func parseImage(name string) (image installerImage, ok bool) {
 		return image, false
 	}
 	image.platform, image.secureBoot = m[1], m[2] != ""
-	image.release = image.schematic == "" && image.platform == "" && len(parts) > 1 && parts[len(parts)-2] == "siderolabs"
+	image.Release = image.Schematic == "" && image.platform == "" && len(parts) > 1 && parts[len(parts)-2] == "siderolabs"
 	return image, true
 }
 
@@ -57,7 +57,7 @@ func InstallerImage(talosVersion, schematicID string, secureBoot bool) string {
 		schematicID = schematic.Vanilla
 	}
 	name := "metal-installer"
-	if v, ok := parseVersion(talosVersion); ok && v.less(version{1, 10, 0}) {
+	if v, ok := ParseVersion(talosVersion); ok && v.Less(Version{1, 10, 0}) {
 		name = "installer"
 	}
 	if secureBoot {

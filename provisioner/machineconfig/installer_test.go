@@ -1,23 +1,24 @@
 package machineconfig_test
 
 import (
-	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 )
 
 func TestI16AChangeKeepsTheInstallerThatRuns(t *testing.T) {
 	t.Parallel()
 	for _, contract := range []string{"v1.13", "v1.14"} {
-		before := generating(t, "v1.14.1", contract, nil)
-		before.source.Registry = "factory.kiln.example/talos"
-		running := before.render(t)
-		if got := running.InstallerRegistry(); got != before.source.Registry {
+		before := configtest.Generating(t, "v1.14.1", contract, nil)
+		before.Source.Registry = "factory.kiln.example/talos"
+		running := before.Render(t)
+		if got := running.InstallerRegistry(); got != before.Source.Registry {
 			t.Errorf("%s: the registry is %q", contract, got)
 		}
-		wanted := generating(t, "v1.14.1", contract, map[string]string{"defaults": "configPatches: [../../p.yaml]\n", "p.yaml": "machine: {certSANs: [a.example], env: {A: b}}\n"}).render(t)
-		drift, err := machineconfig.Compare(running, wanted)
+		wanted := configtest.Generating(t, "v1.14.1", contract, map[string]string{"defaults": "configPatches: [../../p.yaml]\n", "p.yaml": "machine: {certSANs: [a.example], env: {A: b}}\n"}).Render(t)
+		drift, err := compare.Configs(running, wanted)
 		if err != nil || len(drift.Keys) != 2 {
 			t.Fatal(drift.Keys, err)
 		}
@@ -25,33 +26,6 @@ func TestI16AChangeKeepsTheInstallerThatRuns(t *testing.T) {
 			if got, want := sent.Install(), running.Install(); got.Image != want.Image || got.Match != want.Match || got.Disk != want.Disk {
 				t.Errorf("%s: the node gets %+v, and runs %+v", contract, got, want)
 			}
-		}
-	}
-}
-
-func TestAnInstallerOfOnesOwnStaysInAPatch(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct{ contract, runs, gets, upgraded string }{
-		{"v1.13", "kiln/talos:v1.14.1-zfs", "kiln/talos:v1.14.1-zfs", "kiln/talos:v1.14.2-zfs"},
-		{"v1.13", "kiln/talos:stable", "kiln/talos:stable", "kiln/talos:stable"},
-		{"v1.14", "kiln/installer:v1.13.0-zfs", "kiln/installer:v1.14.1-zfs", "kiln/installer:v1.14.2-zfs"},
-	} {
-		running := madeByOthers{contract: c.contract}.running(t)[:1]
-		var err error
-		if running[0].Config, err = machineconfig.Parse([]byte(strings.Replace(string(running[0].Config.Data()), running[0].Config.Install().Image, c.runs, 1))); err != nil {
-			t.Fatal(err)
-		}
-		d, err := machineconfig.Derive(running)
-		if err != nil {
-			t.Fatal(err)
-		}
-		n := d.Nodes[0].Node
-		got := regenerated(t, d, n)
-		if found := got.Check(n); got.Install().Image != c.gets || found.HasErrors() || len(d.Files) > 5 || d.Files[len(d.Files)-1].Secret {
-			t.Errorf("%s becomes %s: %s", c.runs, got.Install().Image, found)
-		}
-		if n.TalosVersion = "v1.14.2"; regenerated(t, d, n).Install().Image != c.upgraded {
-			t.Errorf("%s does not become %s", c.runs, c.upgraded)
 		}
 	}
 }

@@ -14,9 +14,9 @@ import (
 var invisibles = memo.Table[*yamlhint.Character]{Keep: 5 * time.Minute, Size: 256}
 
 // invisible returns the invisible character because of which a patch or a config cannot be loaded, or nil.
-func (p part) invisible() *yamlhint.Character {
-	c, _ := invisibles.Get(memo.KeyOf(p.data), func() (*yamlhint.Character, error) {
-		return yamlhint.Invisible(p.data, loadErrors), nil
+func (p Part) invisible() *yamlhint.Character {
+	c, _ := invisibles.Get(memo.KeyOf(p.Data), func() (*yamlhint.Character, error) {
+		return yamlhint.Invisible(p.Data, loadErrors), nil
 	})
 	return c
 }
@@ -27,7 +27,7 @@ func loadErrors(text []byte) []string {
 		_, err = configpatcher.LoadPatch(text)
 	}
 	if err != nil {
-		return []string{redacted(err).Error()}
+		return []string{Redacted(err).Error()}
 	}
 	return nil
 }

@@ -11,8 +11,8 @@ import (
 
 // newKey is a key that Talos added to a kind of document after it had introduced the kind.
 type newKey struct {
-	place
-	since version
+	Place
+	since Version
 }
 
 // newKeys is the difference between the releases of the Go module
@@ -24,101 +24,101 @@ type newKey struct {
 //
 // A key below a new key has no row. kindSince has the new kinds.
 var newKeys = []newKey{
-	{at("SideroLinkConfig", "uniqueToken"), version{1, 10, 0}},
-	{at("UserVolumeConfig", "encryption.keys.lockToState"), version{1, 11, 0}},
-	{at("UserVolumeConfig", "filesystem.projectQuotaSupport"), version{1, 11, 0}},
-	{at("VolumeConfig", "encryption"), version{1, 11, 0}},
-	{at("RawVolumeConfig", "encryption.keys.tpm.options"), version{1, 12, 0}},
-	{at("SwapVolumeConfig", "encryption.keys.tpm.options"), version{1, 12, 0}},
-	{at("UserVolumeConfig", "encryption.keys.tpm.options"), version{1, 12, 0}},
-	{at("UserVolumeConfig", "volumeType"), version{1, 12, 0}},
-	{at("VolumeConfig", "encryption.keys.tpm.options"), version{1, 12, 0}},
-	{at("EthernetConfig", "wakeOnLan"), version{1, 12, 0}},
-	{at(mainKind, "machine.install.grubUseUKICmdline"), version{1, 12, 0}},
-	{at(mainKind, "machine.network.kubespan.filters.excludeAdvertisedNetworks"), version{1, 12, 4}},
-	{at("ExistingVolumeConfig", "mount.disableAccessTime"), version{1, 13, 0}},
-	{at("ExistingVolumeConfig", "mount.secure"), version{1, 13, 0}},
-	{at("UserVolumeConfig", "mount"), version{1, 13, 0}},
-	{at("VolumeConfig", "mount"), version{1, 13, 0}},
-	{at(mainKind, "cluster.network.cni.flannel.kubeNetworkPoliciesEnabled"), version{1, 13, 0}},
-	{at("OOMConfig", "strictCgroupClassOrdering"), version{1, 13, 4}},
-	{at("ExistingVolumeConfig", "scrub"), version{1, 14, 0}},
-	{at("ExistingVolumeConfig", "trim"), version{1, 14, 0}},
-	{at("RawVolumeConfig", "encryption.allowDiscards"), version{1, 14, 0}},
-	{at("SwapVolumeConfig", "encryption.allowDiscards"), version{1, 14, 0}},
-	{at("UserVolumeConfig", "encryption.allowDiscards"), version{1, 14, 0}},
-	{at("UserVolumeConfig", "filesystem.xfs"), version{1, 14, 0}},
-	{at("UserVolumeConfig", "scrub"), version{1, 14, 0}},
-	{at("UserVolumeConfig", "trim"), version{1, 14, 0}},
-	{at("VolumeConfig", "encryption.allowDiscards"), version{1, 14, 0}},
-	{at("VolumeConfig", "filesystem"), version{1, 14, 0}},
-	{at("VolumeConfig", "mount.disableAccessTime"), version{1, 14, 0}},
-	{at("VolumeConfig", "scrub"), version{1, 14, 0}},
-	{at("VolumeConfig", "trim"), version{1, 14, 0}},
-	{at("DHCPv4Config", "ignoreRoutes"), version{1, 14, 0}},
-	{at("ResolverConfig", "hostDNS"), version{1, 14, 0}},
-	{at("ResolverConfig", "nameservers.protocol"), version{1, 14, 0}},
-	{at("ResolverConfig", "nameservers.tlsServerName"), version{1, 14, 0}},
-	{at("TimeSyncConfig", "ntp.useNTS"), version{1, 14, 0}},
-	{at("BGPInstanceConfig", "neighbors.authPassword"), version{1, 15, 0}},
-	{at("BGPInstanceConfig", "neighbors.ebgpMultiHop"), version{1, 15, 0}},
-	{at("BGPInstanceConfig", "neighbors.gracefulRestart"), version{1, 15, 0}},
-	{at("BondConfig", "addresses.scope"), version{1, 15, 0}},
-	{at("BondConfig", "primary"), version{1, 15, 0}},
-	{at("BridgeConfig", "addresses.scope"), version{1, 15, 0}},
-	{at("ContainerConfig", "devices"), version{1, 15, 0}},
-	{at("ContainerConfig", "lifecycle"), version{1, 15, 0}},
-	{at("ContainerConfig", "mounts.volume"), version{1, 15, 0}},
-	{at("ContainerConfig", "resources.limits.swap"), version{1, 15, 0}},
-	{at("ContainerConfig", "security.readOnlyRootFS"), version{1, 15, 0}},
-	{at("ContainerConfig", "security.seccompProfile"), version{1, 15, 0}},
-	{at("DummyLinkConfig", "addresses.scope"), version{1, 15, 0}},
-	{at("EthernetConfig", "flowControl"), version{1, 15, 0}},
-	{at("EthernetConfig", "selector"), version{1, 15, 0}},
-	{at("ExistingVolumeConfig", "trim.chunkDelay"), version{1, 15, 0}},
-	{at("ExistingVolumeConfig", "trim.chunkSize"), version{1, 15, 0}},
-	{at("ExistingVolumeConfig", "trim.minLength"), version{1, 15, 0}},
-	{at("ExternalVolumeConfig", "mount.nfs"), version{1, 15, 0}},
-	{at("FilesystemTrimConfig", "chunkDelay"), version{1, 15, 0}},
-	{at("FilesystemTrimConfig", "chunkSize"), version{1, 15, 0}},
-	{at("FilesystemTrimConfig", "minLength"), version{1, 15, 0}},
-	{at("KmsgLogConfig", "extraTags"), version{1, 15, 0}},
-	{at("KubeAuthorizerConfig", "kubeconfig"), version{1, 15, 0}},
-	{at("KubeCredentialProviderConfig", "configFiles"), version{1, 15, 0}},
-	{at("KubeFlannelCNIConfig", "healthzPort"), version{1, 15, 0}},
-	{at("KubeFlannelCNIConfig", "kubeNetworkPoliciesArgs"), version{1, 15, 0}},
-	{at("KubePrismConfig", "readinessCheck"), version{1, 15, 0}},
-	{at("KubeSpanConfig", "filters.peerEndpoints"), version{1, 15, 0}},
-	{at("LinkConfig", "addresses.scope"), version{1, 15, 0}},
-	{at("ResolverConfig", "hostDNS.logLevel"), version{1, 15, 0}},
-	{at("SecurityProfileConfig", "ignoreCtrlAltDelete"), version{1, 15, 0}},
-	{at("SecurityProfileConfig", "selinuxCategories"), version{1, 15, 0}},
-	{at("UserVolumeConfig", "mount.group"), version{1, 15, 0}},
-	{at("UserVolumeConfig", "mount.mode"), version{1, 15, 0}},
-	{at("UserVolumeConfig", "mount.owner"), version{1, 15, 0}},
-	{at("UserVolumeConfig", "trim.chunkDelay"), version{1, 15, 0}},
-	{at("UserVolumeConfig", "trim.chunkSize"), version{1, 15, 0}},
-	{at("UserVolumeConfig", "trim.minLength"), version{1, 15, 0}},
-	{at("VLANConfig", "addresses.scope"), version{1, 15, 0}},
-	{at("VRFConfig", "addresses.scope"), version{1, 15, 0}},
-	{at("VethConfig", "addresses.scope"), version{1, 15, 0}},
-	{at("VethConfig", "peer.addresses.scope"), version{1, 15, 0}},
-	{at("VolumeConfig", "trim.chunkDelay"), version{1, 15, 0}},
-	{at("VolumeConfig", "trim.chunkSize"), version{1, 15, 0}},
-	{at("VolumeConfig", "trim.minLength"), version{1, 15, 0}},
-	{at("WireguardConfig", "addresses.scope"), version{1, 15, 0}},
-	{at(mainKind, "machine.features.trustdCheckExtKeyUsage"), version{1, 15, 0}},
+	{At("SideroLinkConfig", "uniqueToken"), Version{1, 10, 0}},
+	{At("UserVolumeConfig", "encryption.keys.lockToState"), Version{1, 11, 0}},
+	{At("UserVolumeConfig", "filesystem.projectQuotaSupport"), Version{1, 11, 0}},
+	{At("VolumeConfig", "encryption"), Version{1, 11, 0}},
+	{At("RawVolumeConfig", "encryption.keys.tpm.options"), Version{1, 12, 0}},
+	{At("SwapVolumeConfig", "encryption.keys.tpm.options"), Version{1, 12, 0}},
+	{At("UserVolumeConfig", "encryption.keys.tpm.options"), Version{1, 12, 0}},
+	{At("UserVolumeConfig", "volumeType"), Version{1, 12, 0}},
+	{At("VolumeConfig", "encryption.keys.tpm.options"), Version{1, 12, 0}},
+	{At("EthernetConfig", "wakeOnLan"), Version{1, 12, 0}},
+	{At(MainKind, "machine.install.grubUseUKICmdline"), Version{1, 12, 0}},
+	{At(MainKind, "machine.network.kubespan.filters.excludeAdvertisedNetworks"), Version{1, 12, 4}},
+	{At("ExistingVolumeConfig", "mount.disableAccessTime"), Version{1, 13, 0}},
+	{At("ExistingVolumeConfig", "mount.secure"), Version{1, 13, 0}},
+	{At("UserVolumeConfig", "mount"), Version{1, 13, 0}},
+	{At("VolumeConfig", "mount"), Version{1, 13, 0}},
+	{At(MainKind, "cluster.network.cni.flannel.kubeNetworkPoliciesEnabled"), Version{1, 13, 0}},
+	{At("OOMConfig", "strictCgroupClassOrdering"), Version{1, 13, 4}},
+	{At("ExistingVolumeConfig", "scrub"), Version{1, 14, 0}},
+	{At("ExistingVolumeConfig", "trim"), Version{1, 14, 0}},
+	{At("RawVolumeConfig", "encryption.allowDiscards"), Version{1, 14, 0}},
+	{At("SwapVolumeConfig", "encryption.allowDiscards"), Version{1, 14, 0}},
+	{At("UserVolumeConfig", "encryption.allowDiscards"), Version{1, 14, 0}},
+	{At("UserVolumeConfig", "filesystem.xfs"), Version{1, 14, 0}},
+	{At("UserVolumeConfig", "scrub"), Version{1, 14, 0}},
+	{At("UserVolumeConfig", "trim"), Version{1, 14, 0}},
+	{At("VolumeConfig", "encryption.allowDiscards"), Version{1, 14, 0}},
+	{At("VolumeConfig", "filesystem"), Version{1, 14, 0}},
+	{At("VolumeConfig", "mount.disableAccessTime"), Version{1, 14, 0}},
+	{At("VolumeConfig", "scrub"), Version{1, 14, 0}},
+	{At("VolumeConfig", "trim"), Version{1, 14, 0}},
+	{At("DHCPv4Config", "ignoreRoutes"), Version{1, 14, 0}},
+	{At("ResolverConfig", "hostDNS"), Version{1, 14, 0}},
+	{At("ResolverConfig", "nameservers.protocol"), Version{1, 14, 0}},
+	{At("ResolverConfig", "nameservers.tlsServerName"), Version{1, 14, 0}},
+	{At("TimeSyncConfig", "ntp.useNTS"), Version{1, 14, 0}},
+	{At("BGPInstanceConfig", "neighbors.authPassword"), Version{1, 15, 0}},
+	{At("BGPInstanceConfig", "neighbors.ebgpMultiHop"), Version{1, 15, 0}},
+	{At("BGPInstanceConfig", "neighbors.gracefulRestart"), Version{1, 15, 0}},
+	{At("BondConfig", "addresses.scope"), Version{1, 15, 0}},
+	{At("BondConfig", "primary"), Version{1, 15, 0}},
+	{At("BridgeConfig", "addresses.scope"), Version{1, 15, 0}},
+	{At("ContainerConfig", "devices"), Version{1, 15, 0}},
+	{At("ContainerConfig", "lifecycle"), Version{1, 15, 0}},
+	{At("ContainerConfig", "mounts.volume"), Version{1, 15, 0}},
+	{At("ContainerConfig", "resources.limits.swap"), Version{1, 15, 0}},
+	{At("ContainerConfig", "security.readOnlyRootFS"), Version{1, 15, 0}},
+	{At("ContainerConfig", "security.seccompProfile"), Version{1, 15, 0}},
+	{At("DummyLinkConfig", "addresses.scope"), Version{1, 15, 0}},
+	{At("EthernetConfig", "flowControl"), Version{1, 15, 0}},
+	{At("EthernetConfig", "selector"), Version{1, 15, 0}},
+	{At("ExistingVolumeConfig", "trim.chunkDelay"), Version{1, 15, 0}},
+	{At("ExistingVolumeConfig", "trim.chunkSize"), Version{1, 15, 0}},
+	{At("ExistingVolumeConfig", "trim.minLength"), Version{1, 15, 0}},
+	{At("ExternalVolumeConfig", "mount.nfs"), Version{1, 15, 0}},
+	{At("FilesystemTrimConfig", "chunkDelay"), Version{1, 15, 0}},
+	{At("FilesystemTrimConfig", "chunkSize"), Version{1, 15, 0}},
+	{At("FilesystemTrimConfig", "minLength"), Version{1, 15, 0}},
+	{At("KmsgLogConfig", "extraTags"), Version{1, 15, 0}},
+	{At("KubeAuthorizerConfig", "kubeconfig"), Version{1, 15, 0}},
+	{At("KubeCredentialProviderConfig", "configFiles"), Version{1, 15, 0}},
+	{At("KubeFlannelCNIConfig", "healthzPort"), Version{1, 15, 0}},
+	{At("KubeFlannelCNIConfig", "kubeNetworkPoliciesArgs"), Version{1, 15, 0}},
+	{At("KubePrismConfig", "readinessCheck"), Version{1, 15, 0}},
+	{At("KubeSpanConfig", "filters.peerEndpoints"), Version{1, 15, 0}},
+	{At("LinkConfig", "addresses.scope"), Version{1, 15, 0}},
+	{At("ResolverConfig", "hostDNS.logLevel"), Version{1, 15, 0}},
+	{At("SecurityProfileConfig", "ignoreCtrlAltDelete"), Version{1, 15, 0}},
+	{At("SecurityProfileConfig", "selinuxCategories"), Version{1, 15, 0}},
+	{At("UserVolumeConfig", "mount.group"), Version{1, 15, 0}},
+	{At("UserVolumeConfig", "mount.mode"), Version{1, 15, 0}},
+	{At("UserVolumeConfig", "mount.owner"), Version{1, 15, 0}},
+	{At("UserVolumeConfig", "trim.chunkDelay"), Version{1, 15, 0}},
+	{At("UserVolumeConfig", "trim.chunkSize"), Version{1, 15, 0}},
+	{At("UserVolumeConfig", "trim.minLength"), Version{1, 15, 0}},
+	{At("VLANConfig", "addresses.scope"), Version{1, 15, 0}},
+	{At("VRFConfig", "addresses.scope"), Version{1, 15, 0}},
+	{At("VethConfig", "addresses.scope"), Version{1, 15, 0}},
+	{At("VethConfig", "peer.addresses.scope"), Version{1, 15, 0}},
+	{At("VolumeConfig", "trim.chunkDelay"), Version{1, 15, 0}},
+	{At("VolumeConfig", "trim.chunkSize"), Version{1, 15, 0}},
+	{At("VolumeConfig", "trim.minLength"), Version{1, 15, 0}},
+	{At("WireguardConfig", "addresses.scope"), Version{1, 15, 0}},
+	{At(MainKind, "machine.features.trustdCheckExtKeyUsage"), Version{1, 15, 0}},
 }
 
 // backports are the patch releases of an earlier minor version that got one of newKeys too.
 var backports = []newKey{
-	{at("OOMConfig", "strictCgroupClassOrdering"), version{1, 12, 9}},
+	{At("OOMConfig", "strictCgroupClassOrdering"), Version{1, 12, 9}},
 }
 
 // firstFor returns the first release with the key for a node that runs a version.
-func (k newKey) firstFor(runs version) version {
+func (k newKey) firstFor(runs Version) Version {
 	for _, b := range backports {
-		if b.kind == k.kind && slices.Equal(b.path, k.path) && b.since[1] == runs[1] {
+		if b.Kind == k.Kind && slices.Equal(b.Path, k.Path) && b.since[1] == runs[1] {
 			return b.since
 		}
 	}
@@ -129,12 +129,12 @@ func (k newKey) firstFor(runs version) version {
 func newKeysIn(kind string, d *yaml.Node) []newKey {
 	var found []newKey
 	for _, key := range newKeys {
-		if key.kind != kind {
+		if key.Kind != kind {
 			continue
 		}
-		last := len(key.path) - 1
-		for _, parent := range findAll(d, key.path[:last]...) {
-			if find(parent, key.path[last]) != nil {
+		last := len(key.Path) - 1
+		for _, parent := range FindAll(d, key.Path[:last]...) {
+			if Find(parent, key.Path[last]) != nil {
 				found = append(found, key)
 				break
 			}
@@ -144,19 +144,19 @@ func newKeysIn(kind string, d *yaml.Node) []newKey {
 }
 
 // tooNew reports the keys that the library knows and the node's version of Talos does not.
-func (c Config) tooNew(n inventory.Node, parts []part) inventory.Findings {
-	runs, known := parseVersion(n.TalosVersion)
+func (c Config) tooNew(n inventory.Node, parts []Part) inventory.Findings {
+	runs, known := ParseVersion(n.TalosVersion)
 	var findings inventory.Findings
-	for _, key := range c.of().facts.newKeys {
+	for _, key := range c.Of().Facts.newKeys {
 		since := key.firstFor(runs)
-		if !known || !runs.less(since) || runs.less(version{1, kindSince[key.kind], 0}) { // knownTo reports a new kind
+		if !known || !runs.Less(since) || runs.Less(Version{1, kindSince[key.Kind], 0}) { // knownTo reports a new kind
 			continue
 		}
 		o, found := originOf(parts, key.isKeyOf)
 		if !found {
-			o.part = parts[0]
+			o.Part = parts[0]
 		}
-		message := fmt.Sprintf("the machine config of %s is rejected by Talos: %sit has the key %s, which Talos %s does not support", n.ID(), o.where(), key.place, n.TalosVersion)
+		message := fmt.Sprintf("the machine config of %s is rejected by Talos: %sit has the key %s, which Talos %s does not support", n.ID(), o.where(), key.Place, n.TalosVersion)
 		hint := fmt.Sprintf("remove the key, or use Talos v%d.%d.%d or newer", since[0], since[1], since[2])
 		findings = append(findings, o.locate(findingAt(n, o.field, inventory.Error, inventory.RuleConfigTalos, message, hint)))
 	}

@@ -24,7 +24,7 @@ func MergeKubeconfig(existing, added []byte) ([]byte, error) {
 		return nil, errors.New("the node returned an invalid kubeconfig: check the node's version")
 	}
 	for _, list := range []string{"clusters", "users", "contexts"} {
-		from, into := find(fresh, list), find(base, list)
+		from, into := Find(fresh, list), Find(base, list)
 		switch {
 		case from == nil || from.Kind != yaml.SequenceNode:
 			return nil, fmt.Errorf("the kubeconfig from the node has no %s: check the node's version", list)
@@ -34,7 +34,7 @@ func MergeKubeconfig(existing, added []byte) ([]byte, error) {
 			mergeNamed(into, from)
 		}
 	}
-	if current := find(fresh, "current-context"); current != nil {
+	if current := Find(fresh, "current-context"); current != nil {
 		set(base, "current-context", current)
 	}
 	var out bytes.Buffer
@@ -52,7 +52,7 @@ func mergeNamed(into, from *yaml.Node) {
 	for _, item := range from.Content {
 		replaced := false
 		for i, old := range into.Content {
-			if scalar(old, "name") == scalar(item, "name") {
+			if Scalar(old, "name") == Scalar(item, "name") {
 				into.Content[i], replaced = item, true
 			}
 		}

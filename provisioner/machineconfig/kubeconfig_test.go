@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -42,7 +43,7 @@ current-context: other
 	if err != nil {
 		t.Fatal(err)
 	}
-	contains(t, string(got), "https://other:6443", "https://new:6443", "token: keep", "client-key-data: new", "current-context: admin@prod", "# mine")
+	configtest.Contains(t, string(got), "https://other:6443", "https://new:6443", "token: keep", "client-key-data: new", "current-context: admin@prod", "# mine")
 	if strings.Contains(string(got), "https://old") {
 		t.Errorf("the old entry stayed:\n%s", got)
 	}

@@ -43,7 +43,7 @@ func (c Config) Lacks(n inventory.Node, running Config, was string) error {
 
 // patchesNamed returns the path that a reference means for a node, and the patches in it.
 func (c Config) patchesNamed(n inventory.Node, r inventory.Reference) (path string, names []string) {
-	l, err := Source{Inventory: c.of().inventory, fence: c.of().fence}.Locate(n, r)
+	l, err := Source{Inventory: c.Of().inventory, Fence: c.Of().fence}.Locate(n, r)
 	if err != nil || l.Command != nil {
 		return "", nil
 	}

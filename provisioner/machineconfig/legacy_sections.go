@@ -19,20 +19,20 @@ func (s Source) withLegacySections(c Config, n inventory.Node, bundle *secrets.B
 			kinds = append(kinds, section.Kinds...)
 		}
 	}
-	if len(kinds) == 0 || !c.hasKind(documentsMark) {
+	if len(kinds) == 0 || !c.HasKind(documentsMark) {
 		return c, nil
 	}
 	old, err := s.generateBase(n, bundle, config.TalosVersion1_13)
 	if err != nil {
 		return Config{}, err
 	}
-	legacy, _ := documentsOf(old.Data()) // both were parsed
-	documents, _ := documentsOf(c.Data())
-	t, main := tree(slices.DeleteFunc(documents, func(d document) bool { return slices.Contains(kinds, d.kind) })), documentID{kind: mainKind}
+	legacy, _ := DocumentsOf(old.Data()) // both were parsed
+	documents, _ := DocumentsOf(c.Data())
+	t, main := Tree(slices.DeleteFunc(documents, func(d Document) bool { return slices.Contains(kinds, d.Kind) })), DocumentID{Kind: MainKind}
 	for _, row := range patches.Conflicts() {
-		if value := find(tree(legacy).root(main), row.Path()...); value != nil && slices.Contains(kinds, row.Kind) {
-			t.set(main, row.Path(), value)
+		if value := Find(Tree(legacy).Root(main), row.Path()...); value != nil && slices.Contains(kinds, row.Kind) {
+			t.Set(main, row.Path(), value)
 		}
 	}
-	return t.config()
+	return t.Config()
 }

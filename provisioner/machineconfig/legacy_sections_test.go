@@ -10,6 +10,7 @@ import (
 	networkpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/network"
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos/canonical"
 )
@@ -45,13 +46,13 @@ func TestLegacySectionsSurviveARaisedContract(t *testing.T) {
 	for name, network := range networks {
 		for _, disk := range []string{"", "installDisk: null\ninstallDiskModel: SYS\n"} {
 			fields := network + disk + "configPatches: [../../p.yaml]\nkubernetesVersion: v1.36.3\n"
-			old := generating(t, "v1.14.1", "v1.11", map[string]string{"defaults": fields, "p.yaml": patch}).render(t)
-			s := generating(t, "v1.14.1", "v1.14", map[string]string{"defaults": fields + "legacySections: [machine.network.interfaces, machine.install]\n", "p.yaml": patch})
-			raised := s.render(t)
+			old := configtest.Generating(t, "v1.14.1", "v1.11", map[string]string{"defaults": fields, "p.yaml": patch}).Render(t)
+			s := configtest.Generating(t, "v1.14.1", "v1.14", map[string]string{"defaults": fields + "legacySections: [machine.network.interfaces, machine.install]\n", "p.yaml": patch})
+			raised := s.Render(t)
 			if diff := cmp.Diff(sections(old), sections(raised)); diff != "" {
 				t.Errorf("%s (-v1.11 +v1.14):\n%s", name, diff)
 			}
-			if found := s.check(t); found.HasErrors() || !slices.Contains(raised.Kinds(), "KubeletConfig") || slices.Contains(raised.Kinds(), "LinkConfig") {
+			if found := s.Check(t); found.HasErrors() || !slices.Contains(raised.Kinds(), "KubeletConfig") || slices.Contains(raised.Kinds(), "LinkConfig") {
 				t.Errorf("%s has the kinds %q, and the findings %s", name, raised.Kinds(), found)
 			}
 		}
@@ -62,7 +63,7 @@ func TestLegacySectionsSurviveARaisedContract(t *testing.T) {
 func raised(t *testing.T, contract, fields, legacy string, hw canonical.Hardware) (changed []string) {
 	t.Helper()
 	form := func(contract, fields string) canonical.Form {
-		form, err := canonical.Of(generating(t, "v1.14.1", contract, map[string]string{"defaults": fields}).render(t).Data(), hw)
+		form, err := canonical.Of(configtest.Generating(t, "v1.14.1", contract, map[string]string{"defaults": fields}).Render(t).Data(), hw)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,8 +12,8 @@ import (
 var extents = memo.Table[input.Extent]{Keep: 5 * time.Minute, Size: 4096}
 
 // withinLimits returns the extent of a part, or an error if no library may see it.
-func withinLimits(n inventory.Node, p part) (input.Extent, error) {
-	e, err := extents.Get(memo.KeyOf([]byte(p.file), p.data), func() (input.Extent, error) { return input.MeasureConfig(p.file, p.data) })
+func withinLimits(n inventory.Node, p Part) (input.Extent, error) {
+	e, err := extents.Get(memo.KeyOf([]byte(p.File), p.Data), func() (input.Extent, error) { return input.MeasureConfig(p.File, p.Data) })
 	if err != nil {
 		return e, inputProblem(n, p.field, err)
 	}

@@ -24,7 +24,7 @@ type allowance struct {
 }
 
 // take is called before a library reads a patch.
-func (a *allowance) take(n inventory.Node, p part) error {
+func (a *allowance) take(n inventory.Node, p Part) error {
 	e, err := withinLimits(n, p)
 	if err != nil {
 		return err
@@ -33,22 +33,22 @@ func (a *allowance) take(n inventory.Node, p part) error {
 	if a.patches > maxPatches {
 		return overLimit(n, p, fmt.Errorf("is one of more than %d patches", maxPatches))
 	}
-	if err := input.Config.Check(p.file+", together with the patches before it,", a.extent); err != nil {
+	if err := input.Config.Check(p.File+", together with the patches before it,", a.extent); err != nil {
 		return inputProblem(n, p.field, err)
 	}
 	return nil
 }
 
-func overLimit(n inventory.Node, p part, err error) error {
-	return problem(n, p.field, inventory.RuleConfigLimit, input.LimitHint(), "%s %w", p.file, err)
+func overLimit(n inventory.Node, p Part, err error) error {
+	return problem(n, p.field, inventory.RuleConfigLimit, input.LimitHint(), "%s %w", p.File, err)
 }
 
 // steps returns what to apply for a patch. The config is measured after each step that may take it beyond a limit: each
 // step of a JSON patch, and all others once the patches have enough values to fill a mapping.
-func (a *allowance) steps(n inventory.Node, p part, loaded configpatcher.Patch) (patch, error) {
+func (a *allowance) steps(n inventory.Node, p Part, loaded configpatcher.Patch) (patch, error) {
 	operations, isJSON := loaded.(jsonpatch.Patch)
 	if !isJSON {
-		return patch{part: p, steps: []configpatcher.Patch{loaded}, measured: a.extent.MayExceedAMapping()}, nil
+		return patch{Part: p, steps: []configpatcher.Patch{loaded}, measured: a.extent.MayExceedAMapping()}, nil
 	}
 	var steps []configpatcher.Patch
 	for len(operations) > 0 {
@@ -60,7 +60,7 @@ func (a *allowance) steps(n inventory.Node, p part, loaded configpatcher.Patch) 
 		}
 		steps, operations = append(steps, operations[:end]), operations[end:]
 	}
-	return patch{part: p, steps: steps, measured: true}, nil
+	return patch{Part: p, steps: steps, measured: true}, nil
 }
 
 // apply returns a config with the patch.
@@ -76,7 +76,7 @@ func (p patch) apply(n inventory.Node, config configpatcher.Input) (_ configpatc
 		if err != nil {
 			return nil, p.refuse(n, err)
 		}
-		if _, err := withinLimits(n, part{field: p.field, file: "with " + p.file + ", the machine config", data: data}); err != nil {
+		if _, err := withinLimits(n, Part{field: p.field, File: "with " + p.File + ", the machine config", Data: data}); err != nil {
 			return nil, err
 		}
 	}

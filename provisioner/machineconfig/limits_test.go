@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -50,8 +51,8 @@ func TestATextBeyondALimitIsRefusedWhereverItComesFrom(t *testing.T) {
 	} {
 		for _, field := range []string{"configPatches: [../../p.yaml]", "configPatches: [../../p.tmpl]", "configPatches: ['exec:cat ../../p.yaml']", "machineConfig: ../../p.yaml"} {
 			s := adopted(t, map[string]string{"defaults": field + "\n", "p.yaml": text, "p.tmpl": text})
-			found := (&machineconfig.Reviewer{WithoutSecrets: true}).Check(s.source, s.nodes(t))
-			if having(found, inventory.RuleConfigLimit, inventory.Error, "") != 1 {
+			found := (&machineconfig.Reviewer{WithoutSecrets: true}).Check(s.Source, s.Nodes(t))
+			if configtest.Having(found, inventory.RuleConfigLimit, inventory.Error, "") != 1 {
 				t.Errorf("%s in %s: %.300s", name, field, found)
 			}
 		}
@@ -62,7 +63,7 @@ func TestPatchesThatOnlyExceedALimitTogetherAreRefused(t *testing.T) {
 	t.Parallel()
 	many := map[string]string{}
 	for i := range 257 {
-		many[fmt.Sprintf("c/all/%d.yaml", i)] = sysctl("a", "1")
+		many[fmt.Sprintf("c/all/%d.yaml", i)] = configtest.Sysctl("a", "1")
 	}
 	const pod = "- {op: add, path: /machine/pods, value: [{a: {b: [x]}}]}\n"
 	for name, files := range map[string]map[string]string{
@@ -75,7 +76,7 @@ func TestPatchesThatOnlyExceedALimitTogetherAreRefused(t *testing.T) {
 	} {
 		files["nodes/k8s/n1.yaml"] = "labels: {role: worker}\nversionContract: v1.11\n" // one document, for JSON patches
 		s := adopted(t, files)
-		if found := (&machineconfig.Reviewer{WithoutSecrets: true}).Check(s.source, s.nodes(t)); having(found, inventory.RuleConfigLimit, inventory.Error, "") != 1 {
+		if found := (&machineconfig.Reviewer{WithoutSecrets: true}).Check(s.Source, s.Nodes(t)); configtest.Having(found, inventory.RuleConfigLimit, inventory.Error, "") != 1 {
 			t.Errorf("%s: %.300s", name, found)
 		}
 	}
@@ -88,16 +89,16 @@ func TestPatchesWithinTheLimitsApply(t *testing.T) {
 		"c/all/a.yaml":      "machine: {nodeLabels: &labels {rack: a}, nodeAnnotations: *labels}\n",
 		"c/all/b.yaml":      "cluster:\n  inlineManifests:\n  - name: crds\n    contents: |\n" + numbered(20_000, "      key#: [a, b]\n"),
 		"c/all/c.yaml":      "- {op: copy, from: /machine/nodeLabels/rack, path: /machine/nodeLabels/row}\n- {op: add, path: /machine/nodeLabels/room, value: b}\n",
-	}).render(t)
-	contains(t, string(c.Data()), "key19999", "row: a", "room: b")
+	}).Render(t)
+	configtest.Contains(t, string(c.Data()), "key19999", "row: a", "room: b")
 }
 
 func TestNoExecRunsNoCommand(t *testing.T) {
 	t.Parallel()
 	for _, field := range []string{"configPatches: ['exec:touch ../../ran']", "machineConfig: exec:touch ../../ran", "secretsBundle: exec:touch ../../ran", "talosconfig: exec:touch ../../ran"} {
 		s := adopted(t, map[string]string{"defaults": field + "\n"})
-		found := (&machineconfig.Reviewer{WithoutSecrets: true, NoExec: true}).Check(s.source, s.nodes(t))
-		if _, err := os.Stat(filepath.Join(s.dir, "ran")); err == nil || found.HasErrors() || having(found, inventory.RuleConfigUnchecked, inventory.Warning, "touch") != 1 {
+		found := (&machineconfig.Reviewer{WithoutSecrets: true, NoExec: true}).Check(s.Source, s.Nodes(t))
+		if _, err := os.Stat(filepath.Join(s.Dir, "ran")); err == nil || found.HasErrors() || configtest.Having(found, inventory.RuleConfigUnchecked, inventory.Warning, "touch") != 1 {
 			t.Errorf("%s: %v, %s", field, err, found)
 		}
 	}
@@ -112,7 +113,7 @@ func BenchmarkPatchSizes(b *testing.B) {
 		{"keys", "machine:\n  sysctls:\n", "    k#: a\n", 1996},
 		{"items", "machine:\n  certSANs:\n", "  - h#\n", 5000},
 		{"interfaces", "machine:\n  network:\n    interfaces:\n", "    - {interface: e#, dhcp: true}\n", 5000},
-		{"documents", "", "---\n" + inKind("RegistryMirrorConfig", "name: r#.example\nendpoints: [{url: 'https://m.example'}]\n"), 996},
+		{"documents", "", "---\n" + configtest.InKind("RegistryMirrorConfig", "name: r#.example\nendpoints: [{url: 'https://m.example'}]\n"), 996},
 		{"values", "machine:\n  pods:\n", "  - {a#: [" + numbered(96, "x#,") + "]}\n", 996},
 		{"lines", "machine:\n  files:\n  - op: create\n    path: /var/a\n    content: |\n", "      x\n", 280_000},
 	} {
@@ -122,9 +123,9 @@ func BenchmarkPatchSizes(b *testing.B) {
 				for b.Loop() {
 					b.StopTimer()
 					s := adopted(b, map[string]string{"c/all/a.yaml": "# " + b.TempDir() + "\n" + shape.head + numbered(count, shape.item)}) // the comment defeats the caches
-					nodes := s.nodes(b)
+					nodes := s.Nodes(b)
 					b.StartTimer()
-					if found := new(machineconfig.Reviewer).Check(s.source, nodes); found.HasErrors() {
+					if found := new(machineconfig.Reviewer).Check(s.Source, nodes); found.HasErrors() {
 						b.Fatalf("%.300s", found)
 					}
 				}

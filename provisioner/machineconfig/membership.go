@@ -21,12 +21,12 @@ type Membership struct {
 
 // Membership reads these values from the config. Those that cannot be read stay empty.
 func (c Config) Membership() Membership {
-	m := Membership{VIPs: slices.Clone(c.of().facts.links.vips)}
+	m := Membership{VIPs: slices.Clone(c.Of().Facts.Links.vips)}
 	if provider, err := effective.LoadKnown(c.Data()); err == nil && provider.K8sClusterConfig() != nil {
 		m.Cluster = provider.K8sClusterConfig().ClusterName()
 	}
-	documents, _ := documentsOf(c.Data()) // Parse has accepted them
-	m.Discovery = c.hasKind("DiscoveryServiceConfig") || isTrue(scalar(tree(documents).root(documentID{kind: mainKind}), "cluster", "discovery", "enabled"))
+	documents, _ := DocumentsOf(c.Data()) // Parse has accepted them
+	m.Discovery = c.HasKind("DiscoveryServiceConfig") || IsTrue(Scalar(Tree(documents).Root(DocumentID{Kind: MainKind}), "cluster", "discovery", "enabled"))
 	own := c.Addresses()
 	for _, value := range valuesIn(c.Data()) {
 		if p, err := netip.ParsePrefix(value); err == nil && slices.Contains(own, p.Addr()) {

@@ -47,9 +47,9 @@ func (s Source) unreadable(n inventory.Node, field string, l Location, err error
 
 // requireContent returns an error for an empty patch or data file that no commit shows, because a failed command leaves one
 // behind (I20).
-func requireContent(n inventory.Node, r inventory.Reference, p part) error {
-	empty, isEmpty := errors.AsType[*input.Error](input.Text{Name: p.file, Data: p.data}.RequireContent())
-	if !isEmpty || p.refill != nil || !p.protected && !filepath.IsAbs(r.Written) {
+func requireContent(n inventory.Node, r inventory.Reference, p Part) error {
+	empty, isEmpty := errors.AsType[*input.Error](input.Text{Name: p.File, Data: p.Data}.RequireContent())
+	if !isEmpty || p.Refill != nil || !p.Protected && !filepath.IsAbs(r.Written) {
 		return nil
 	}
 	return problem(n, r.Field, inventory.RuleConfigMissing, empty.Hint, "%w", incomplete{fmt.Errorf("%s, so the machine config would lack its settings", empty.Message())})
@@ -102,7 +102,7 @@ func isBelow(folder, path string) bool {
 }
 
 // listedPatch is content for a patch that a reference has led to. The part is empty if a copy replaces it.
-func (s Source) listedPatch(n inventory.Node, r inventory.Reference, l Location, c *copies) (part, error) {
+func (s Source) listedPatch(n inventory.Node, r inventory.Reference, l Location, c *copies) (Part, error) {
 	p, err := s.content(n, r.Field, l)
 	if err == nil {
 		return p, requireContent(n, r, p)
@@ -122,7 +122,7 @@ func (s Source) listedPatch(n inventory.Node, r inventory.Reference, l Location,
 	case i < 0:
 		return p, err
 	case c.replace(named[i]):
-		return part{}, nil
+		return Part{}, nil
 	}
 	return p, ignoredPatch(n, r, l, fmt.Sprintf("the line %s from %s", named[i].line, named[i].by))
 }

@@ -6,29 +6,22 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 )
 
 const layered = "configPatches: [../../c/all/, '../../c/{{ .labels.role }}/', '../../c/node/{{ .name }}/']\n"
 
 // adopted returns a clone with the layout of `cluster adopt`.
-func adopted(t testing.TB, more map[string]string) site {
+func adopted(t testing.TB, more map[string]string) configtest.Site {
 	t.Helper()
-	files := map[string]string{"defaults": layered, "c/all/20-settings.yaml": sysctl("all", "1")}
+	files := map[string]string{"defaults": layered, "c/all/20-settings.yaml": configtest.Sysctl("all", "1")}
 	for name, text := range more {
 		files[name] = text
 	}
-	return generating(t, "v1.13.9", "v1.13", files)
-}
-
-func having(findings inventory.Findings, rule inventory.Rule, severity inventory.Severity, text string) (count int) {
-	for _, f := range findings {
-		if f.Rule == rule && f.Severity == severity && strings.Contains(f.Message, text) {
-			count++
-		}
-	}
-	return count
+	return configtest.Generating(t, "v1.13.9", "v1.13", files)
 }
 
 func TestI20AMissingInputGivesNoConfig(t *testing.T) {
@@ -52,15 +45,15 @@ func TestI20AMissingInputGivesNoConfig(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := adopted(t, c.files)
-			contains(t, s.refused(t), c.named)
-			if config, _, err := s.source.Read(s.one(t)); err == nil || config.Data() != nil {
+			configtest.Contains(t, s.Refused(t), c.named)
+			if config, _, err := s.Source.Read(s.One(t)); err == nil || config.Data() != nil {
 				t.Error("Read returns a config")
 			}
-			if found := s.check(t); having(found, inventory.RuleConfigMissing, inventory.Error, c.named) != 1 {
+			if found := s.Check(t); configtest.Having(found, inventory.RuleConfigMissing, inventory.Error, c.named) != 1 {
 				t.Errorf("a run finds %s", found)
 			}
 			for _, r := range []*machineconfig.Reviewer{{WithoutSecrets: true}, {InstallsOnly: true}} {
-				if found := r.Check(s.source, s.nodes(t)); found.HasErrors() || having(found, inventory.RuleConfigUnchecked, inventory.Warning, c.named) != 1 {
+				if found := r.Check(s.Source, s.Nodes(t)); found.HasErrors() || configtest.Having(found, inventory.RuleConfigUnchecked, inventory.Warning, c.named) != 1 {
 					t.Errorf("a check that sends nothing finds %s", found)
 				}
 			}
@@ -74,12 +67,12 @@ func TestLinesOfGitignoreThatPromiseNoPatchAreHarmless(t *testing.T) {
 		"wildcards and comments": {"c/.gitignore": "*.dec.yaml\n/all/*.local.yaml\n#/all/a.yaml\n/all/notes.txt\n/all/.b.yaml\nc.yaml\n"},
 		"of other nodes":         {"c/.gitignore": "/worker/40-secrets.yaml\n/node/n10/40-secrets.yaml\n"},
 		"taken back":             {"c/.gitignore": "!/all/40-secrets.yaml\n"},
-		"encrypted since":        {"c/.gitignore": "/all/40-secrets.yaml\n", "c/all/40-secrets.sops.yaml": sysctl("secret", "1")},
+		"encrypted since":        {"c/.gitignore": "/all/40-secrets.yaml\n", "c/all/40-secrets.sops.yaml": configtest.Sysctl("secret", "1")},
 		"emptied on purpose":     {"c/.gitignore": "/all/40-secrets.yaml\n", "c/all/40-secrets.yaml": "# none\n"},
 		"committed without data": {"defaults": layered + "dataFiles: [../../c/data.yaml]\n", "c/data.yaml": ""},
 		"a command without any":  {"defaults": "configPatches: ['exec:echo \"# none\"']\n"},
 	} {
-		if found := adopted(t, files).check(t); found.HasErrors() {
+		if found := adopted(t, files).Check(t); found.HasErrors() {
 			t.Errorf("%s: %s", name, found)
 		}
 	}
@@ -88,40 +81,40 @@ func TestLinesOfGitignoreThatPromiseNoPatchAreHarmless(t *testing.T) {
 func TestI20ACopyOnTheHostReplacesOneIgnoredPatch(t *testing.T) {
 	t.Parallel()
 	host := filepath.Join(t.TempDir(), "40-secrets.yaml")
-	write(t, host, sysctl("secret", "1"))
+	configtest.Write(t, host, configtest.Sysctl("secret", "1"))
 	s := adopted(t, map[string]string{"defaults": layered + "extraConfigPatches: [" + host + "]\n", "c/.gitignore": "/all/40-secrets.yaml\n"})
-	contains(t, string(s.render(t).Data()), `secret: "1"`)
-	write(t, filepath.Join(s.dir, "c/.gitignore"), "/all/40-secrets.yaml\n/controlplane/40-secrets.yaml\n")
-	contains(t, s.refused(t), "controlplane/40-secrets.yaml")
+	configtest.Contains(t, string(s.Render(t).Data()), `secret: "1"`)
+	configtest.Write(t, filepath.Join(s.Dir, "c/.gitignore"), "/all/40-secrets.yaml\n/controlplane/40-secrets.yaml\n")
+	configtest.Contains(t, s.Refused(t), "controlplane/40-secrets.yaml")
 }
 
 func TestI20AnEmptyFileOfTheHostGivesNoConfig(t *testing.T) {
 	t.Parallel()
 	host := filepath.Join(t.TempDir(), "host.yaml")
-	write(t, host, "")
+	configtest.Write(t, host, "")
 	for _, field := range []string{"extraConfigPatches", "dataFiles"} {
-		contains(t, adopted(t, map[string]string{"defaults": layered + field + ": [" + host + "]\n"}).refused(t), host+" is empty")
+		configtest.Contains(t, adopted(t, map[string]string{"defaults": layered + field + ": [" + host + "]\n"}).Refused(t), host+" is empty")
 	}
 }
 
 func TestAPatchMayBeginOnTheLineOfItsSeparator(t *testing.T) {
 	t.Parallel()
 	s := adopted(t, map[string]string{"c/all/flow.yaml": "--- {machine: {sysctls: {flow: '1'}}}\n"})
-	contains(t, string(s.render(t).Data()), `flow: "1"`)
+	configtest.Contains(t, string(s.Render(t).Data()), `flow: "1"`)
 }
 
 func TestI20AReviewerNoticesThatAnIgnoredPatchGoesAndThatItsLineDoes(t *testing.T) {
 	t.Parallel()
-	s := adopted(t, map[string]string{"c/.gitignore": "/all/40-secrets.yaml\n", "c/all/40-secrets.yaml": sysctl("secret", "1")})
+	s := adopted(t, map[string]string{"c/.gitignore": "/all/40-secrets.yaml\n", "c/all/40-secrets.yaml": configtest.Sysctl("secret", "1")})
 	var r machineconfig.Reviewer
 	for _, step := range []struct {
 		remove  string
 		refused bool
 	}{{"nothing", false}, {"c/all/40-secrets.yaml", true}, {"c/.gitignore", false}} {
-		if err := os.RemoveAll(filepath.Join(s.dir, step.remove)); err != nil {
+		if err := os.RemoveAll(filepath.Join(s.Dir, step.remove)); err != nil {
 			t.Fatal(err)
 		}
-		if found := r.Check(s.source, s.nodes(t)); found.HasErrors() != step.refused {
+		if found := r.Check(s.Source, s.Nodes(t)); found.HasErrors() != step.refused {
 			t.Errorf("without %s: %s", step.remove, found)
 		}
 	}
@@ -129,11 +122,11 @@ func TestI20AReviewerNoticesThatAnIgnoredPatchGoesAndThatItsLineDoes(t *testing.
 
 func TestI9WhatGitIgnoresIsProtected(t *testing.T) {
 	t.Parallel()
-	running := adopted(t, nil).render(t)
+	running := adopted(t, nil).Render(t)
 	for lines, hidden := range map[string]bool{"": false, "/c/all/login.yaml": true, "log*.yaml": true, "all/": true, "*.yaml\n!login.yaml": false, "*": false} {
-		s := adopted(t, map[string]string{".gitignore": lines, "c/all/login.yaml": inKind("RegistryAuthConfig", "name: hunter.example\nusername: a\npassword: b\n")})
-		drift, err := machineconfig.Compare(running, s.render(t))
-		if keys := strings.Join(machineconfig.Describe(drift.Keys), " "); err != nil || strings.Contains(keys, "hunter") == hidden {
+		s := adopted(t, map[string]string{".gitignore": lines, "c/all/login.yaml": configtest.InKind("RegistryAuthConfig", "name: hunter.example\nusername: a\npassword: b\n")})
+		drift, err := compare.Configs(running, s.Render(t))
+		if keys := strings.Join(compare.Describe(drift.Keys), " "); err != nil || strings.Contains(keys, "hunter") == hidden {
 			t.Errorf("with the lines %q the keys are %s (%v)", lines, keys, err)
 		}
 	}

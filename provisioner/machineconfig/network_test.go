@@ -12,6 +12,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -20,10 +21,10 @@ import (
 const firstCard, secondCard = "0c:c4:7a:5e:10:20", "0c:c4:7a:5e:10:22"
 
 // rackOf returns a site with one control plane, whose configs are files.
-func rackOf(t *testing.T, version string, files map[string]string, node string) site {
+func rackOf(t *testing.T, version string, files map[string]string, node string) configtest.Site {
 	t.Helper()
 	tree := map[string]string{
-		"nodes/_defaults.yaml": "talosVersion: " + version + "\nschematicID: " + vanilla + "\nlabels: {role: controlplane}\n" +
+		"nodes/_defaults.yaml": "talosVersion: " + version + "\nschematicID: " + configtest.Vanilla + "\nlabels: {role: controlplane}\n" +
 			"machineConfig: ../configs/{{ .labels.role }}.yaml\nconfigPatches: [../configs/node.yaml.tmpl]\n" +
 			"ip: 10.40.0.11/24\ngateway: 10.40.0.1\nmacs: [" + firstCard + ", " + secondCard + "]\n",
 		"nodes/k8s-prod/n.yaml": node,
@@ -31,7 +32,7 @@ func rackOf(t *testing.T, version string, files map[string]string, node string) 
 	for name, text := range files {
 		tree["configs/"+name] = text
 	}
-	return newSite(t, tree)
+	return configtest.NewSite(t, tree)
 }
 
 // linksIn lists the links of a config as Talos' library reads them, in the same words for both forms.
@@ -128,8 +129,8 @@ func TestANodeIsInstalledWithTheNetworkThatItBootedWith(t *testing.T) {
 				continue // the inventory refuses it
 			}
 			s := rackOf(t, version, files, tc.node)
-			c, err := s.render(t).BootedFrom(secondCard)
-			if findings := s.check(t); err != nil || len(findings) > 0 {
+			c, err := s.Render(t).BootedFrom(secondCard)
+			if findings := s.Check(t); err != nil || len(findings) > 0 {
 				t.Fatalf("%s, %q: %v\n%s", version, tc.node, err, findings)
 			}
 			slices.Sort(tc.want)
@@ -150,8 +151,8 @@ func TestPatchesOfEarlierReleasesUseTheCardThatBootedAndTheirGapsAreReported(t *
 		}
 		files[machineconfig.NodePatchFile] = string(patch)
 		s := rackOf(t, version, files, "")
-		planned := s.render(t)
-		write(t, filepath.Join(s.source.Inventory, "../configs/node.yaml.tmpl"), "an edit after the plan")
+		planned := s.Render(t)
+		configtest.Write(t, filepath.Join(s.Source.Inventory, "../configs/node.yaml.tmpl"), "an edit after the plan")
 		c, err := planned.BootedFrom(secondCard)
 		if text := string(c.Data()); err != nil || !strings.Contains(text, secondCard) || strings.Contains(text, firstCard) {
 			t.Errorf("%s: the config is not for the second card: %v", version, err)
@@ -165,7 +166,7 @@ func TestPatchesOfEarlierReleasesUseTheCardThatBootedAndTheirGapsAreReported(t *
 			"installDisk: /dev/sdb":                                  fmt.Sprint(inventory.Error, inventory.RuleConfigDisk),
 		} {
 			got := ""
-			for _, f := range rackOf(t, version, files, node).check(t) {
+			for _, f := range rackOf(t, version, files, node).Check(t) {
 				got += fmt.Sprint(f.Severity, f.Rule)
 			}
 			if got != want {
@@ -178,7 +179,7 @@ func TestPatchesOfEarlierReleasesUseTheCardThatBootedAndTheirGapsAreReported(t *
 func TestAConfigWithAFixedAddressAndNoRouteGetsAWarning(t *testing.T) {
 	t.Parallel()
 	files := generated(t, machineconfig.Cluster{TalosVersion: "v1.14.1"})
-	findings := rackOf(t, "v1.14.1", files, "gateway: null\ninstall: true\nkernelArgs: talos.platform=metal slab_nomerge pti=on").check(t)
+	findings := rackOf(t, "v1.14.1", files, "gateway: null\ninstall: true\nkernelArgs: talos.platform=metal slab_nomerge pti=on").Check(t)
 	if len(findings) != 1 || findings[0].Rule != inventory.RuleNoRoute || findings.HasErrors() {
 		t.Errorf("findings: %s", findings)
 	}
@@ -189,12 +190,12 @@ func TestInstallDiskReplacesOrSuppliesTheDiskOfTheConfig(t *testing.T) {
 	disks := []talos.Disk{{DevPath: "/dev/sda", Model: "x"}, {DevPath: "/dev/sdb", Symlinks: []string{"/dev/disk/by-id/b"}}}
 	for _, version := range []string{"v1.9.5", "v1.14.1"} {
 		files := generated(t, machineconfig.Cluster{TalosVersion: version})
-		for i, base := range []string{files[machineconfig.WorkerFile], whole("type: worker"), whole("type: worker, install: {diskSelector: {model: x}}")} {
+		for i, base := range []string{files[machineconfig.WorkerFile], configtest.Whole("type: worker"), configtest.Whole("type: worker, install: {diskSelector: {model: x}}")} {
 			files[machineconfig.WorkerFile] = base
 			for _, path := range []string{"/dev/sdb", "/dev/disk/by-id/b"} {
 				s := rackOf(t, version, files, "labels: {role: worker}\ninstallDisk: "+path)
-				disk, err := s.render(t).SelectDisk(disks)
-				if findings := s.check(t); disk.DevPath != "/dev/sdb" || len(findings) > 0 {
+				disk, err := s.Render(t).SelectDisk(disks)
+				if findings := s.Check(t); disk.DevPath != "/dev/sdb" || len(findings) > 0 {
 					t.Errorf("%s, base %d, %s: got %q, %v\n%s", version, i, path, disk.DevPath, err, findings)
 				}
 			}
@@ -243,7 +244,7 @@ func TestLinksAreComparedWithThoseOfTheMachine(t *testing.T) {
 		if len(warnings) != tc.warnings || (err != nil) != (tc.refused != "") {
 			t.Errorf("%s: %q, %v", tc.config, warnings, err)
 		} else if err != nil {
-			contains(t, err.Error(), tc.refused, "eth0", firstCard)
+			configtest.Contains(t, err.Error(), tc.refused, "eth0", firstCard)
 		}
 	}
 }

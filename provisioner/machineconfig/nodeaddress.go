@@ -22,7 +22,7 @@ func (k *checker) checkNodeAddress() {
 	ip, _ := netip.ParseAddr(k.node.IP) // the inventory reports an invalid one
 	for _, choice := range k.findOtherChoices(ip, k.Addresses()) {
 		k.warn(inventory.RuleConfigAddress, choice.remedy(), "%s", choice)
-		k.moveLastFinding(func(e entry) bool { return strings.HasPrefix(e.node.Value+"/", choice.address.String()+"/") })
+		k.moveLastFinding(func(e Entry) bool { return strings.HasPrefix(e.Node.Value+"/", choice.address.String()+"/") })
 	}
 }
 
@@ -43,9 +43,9 @@ func (o otherChoice) remedy() string {
 
 // findOtherChoices returns what Talos chooses instead of ip, if the node also has some other addresses.
 func (c Config) findOtherChoices(ip netip.Addr, others []netip.Addr) (choices []otherChoice) {
-	facts := &c.of().facts
+	facts := &c.Of().Facts
 	lower := slices.DeleteFunc(slices.Clone(others), func(a netip.Addr) bool {
-		return !a.Less(ip) || !a.IsGlobalUnicast() || slices.Contains(facts.links.vips, a) || facts.subnets.around(a.String()) != ""
+		return !a.Less(ip) || !a.IsGlobalUnicast() || slices.Contains(facts.Links.vips, a) || facts.Subnets.around(a.String()) != ""
 	})
 	slices.SortFunc(lower, netip.Addr.Compare)
 	for _, filter := range c.listFilters() {
@@ -54,7 +54,7 @@ func (c Config) findOtherChoices(ip netip.Addr, others []netip.Addr) (choices []
 			continue
 		}
 		if len(choices) == 0 || choices[len(choices)-1].address != lower[i] {
-			choices = append(choices, otherChoice{address: lower[i], own: facts.links.prefixOf(ip)})
+			choices = append(choices, otherChoice{address: lower[i], own: facts.Links.prefixOf(ip)})
 		}
 		last := &choices[len(choices)-1]
 		last.services = append(last.services, filter.service)
@@ -69,9 +69,9 @@ func (c Config) listFilters() (filters []addressFilter) {
 	if c.ControlPlane() {
 		services = append(services, etcdService)
 	}
-	all := slices.Concat(c.of().facts.late.filters, addressFilters)
+	all := slices.Concat(c.Of().Facts.late.filters, addressFilters)
 	for _, service := range services {
-		if i := slices.IndexFunc(all, func(f addressFilter) bool { return f.service == service && c.hasKind(f.kind) }); i >= 0 {
+		if i := slices.IndexFunc(all, func(f addressFilter) bool { return f.service == service && c.HasKind(f.Kind) }); i >= 0 {
 			filters = append(filters, all[i])
 		}
 	}
@@ -101,10 +101,10 @@ func (l *links) prefixOf(ip netip.Addr) netip.Prefix {
 
 // warnOfAddresses says where the kubelet and etcd would not get the intended address on a machine with these links.
 func (c Config) warnOfAddresses(ip netip.Addr, present []talos.Link) (warnings []string) {
-	l := &c.of().facts.links
+	l := &c.Of().Facts.Links
 	addresses := append(c.findKeptLeases(ip, present), ip)
-	for _, one := range l.all {
-		if l.explainCutOff([]link{one}, present) == "" {
+	for _, one := range l.All {
+		if l.explainCutOff([]Link{one}, present) == "" {
 			addresses = append(addresses, one.addresses...)
 		}
 	}
@@ -113,7 +113,7 @@ func (c Config) warnOfAddresses(ip netip.Addr, present []talos.Link) (warnings [
 	}
 	for _, filter := range c.listFilters() {
 		if filter.excludes(addresses) && !filter.excludes(slices.Concat(addresses, c.Addresses())) {
-			warnings = append(warnings, fmt.Sprintf("%s will not start while no NIC can carry its address in %s", filter.service, filter.place))
+			warnings = append(warnings, fmt.Sprintf("%s will not start while no NIC can carry its address in %s", filter.service, filter.Place))
 		}
 	}
 	return warnings
@@ -121,14 +121,14 @@ func (c Config) warnOfAddresses(ip netip.Addr, present []talos.Link) (warnings [
 
 // findKeptLeases returns the present addresses of the NICs on which the config goes on using DHCP.
 func (c Config) findKeptLeases(ip netip.Addr, present []talos.Link) (leases []netip.Addr) {
-	l := &c.of().facts.links
+	l := &c.Of().Facts.Links
 	hasIP := func(p talos.Link) bool { return slices.Contains(p.Addresses, ip) }
-	if len(l.with(ip)) == 0 && !slices.ContainsFunc(present, hasIP) {
+	if len(l.With(ip)) == 0 && !slices.ContainsFunc(present, hasIP) {
 		return nil // a reservation of ip will replace one of them
 	}
 	for _, p := range present {
-		byDefault := c.runsDefaultDHCP() && !l.anyMeans(slices.Concat(l.below(l.all), l.ignored), p)
-		explicit := slices.ContainsFunc(l.all, func(one link) bool { return one.dhcp && !one.virtual && l.matcher(one.linkRef)(p) })
+		byDefault := c.runsDefaultDHCP() && !l.anyMeans(slices.Concat(l.Below(l.All), l.ignored), p)
+		explicit := slices.ContainsFunc(l.All, func(one Link) bool { return one.dhcp && !one.Virtual && l.matcher(one.LinkRef)(p) })
 		usesDHCP := byDefault || explicit
 		if p.Physical && p.Carrier && usesDHCP {
 			leases = append(leases, p.Addresses...)
@@ -139,5 +139,12 @@ func (c Config) findKeptLeases(ip netip.Addr, present []talos.Link) (leases []ne
 
 // runsDefaultDHCP follows RunDefaultDHCPOperators of Talos.
 func (c Config) runsDefaultDHCP() bool {
-	return !c.of().facts.links.documented && !c.hasKind("DHCPv4Config") && !c.hasKind("DHCPv6Config")
+	return !c.Of().Facts.Links.documented && !c.HasKind("DHCPv4Config") && !c.HasKind("DHCPv6Config")
+}
+
+// UsesDHCP reports whether a config leaves the node's address to DHCP, by a setting or by default.
+func (c Config) UsesDHCP(n inventory.Node) bool {
+	l := &c.Of().Facts.Links
+	ip, _ := netip.ParseAddr(n.IP) // no link has the zero address
+	return len(l.With(ip)) == 0 && (l.Leases > 0 || !l.documented && !(&checker{Config: c, node: n}).imageHas("ip="))
 }

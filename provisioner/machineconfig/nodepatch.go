@@ -189,14 +189,14 @@ func (p *generatedPatch) installDisk(n inventory.Node, base Config, contract *co
 // files of `cluster init` stay right after an upgrade.
 func (p *generatedPatch) followInstaller(n inventory.Node, base Config) {
 	old := base.Install().Image
-	image, isInstaller := parseImage(old)
-	if !isInstaller || image.schematic == "" || n.TalosVersion == "" {
+	image, isInstaller := ParseImage(old)
+	if !isInstaller || image.Schematic == "" || n.TalosVersion == "" {
 		return
 	}
-	repository, _, _ := strings.Cut(old, "/"+image.schematic)
-	switch wanted := repository + "/" + cmp.Or(n.SchematicID, image.schematic) + ":" + n.TalosVersion; {
+	repository, _, _ := strings.Cut(old, "/"+image.Schematic)
+	switch wanted := repository + "/" + cmp.Or(n.SchematicID, image.Schematic) + ":" + n.TalosVersion; {
 	case wanted == old:
-	case !base.hasKind(unattendedKind):
+	case !base.HasKind(UnattendedKind):
 		p.Machine.Install.Image = wanted
 	case p.unattended != nil:
 		p.unattended.Installer.Image = wanted
@@ -221,11 +221,11 @@ func matchOfNode(n inventory.Node) string {
 	if n.InstallDisk == "" {
 		return fmt.Sprintf("disk.model == %q", n.InstallDiskModel)
 	}
-	return matchOfPath(n.InstallDisk)
+	return MatchOfPath(n.InstallDisk)
 }
 
-// matchOfPath returns the expression that selects the disk with a path.
-func matchOfPath(path string) string { return effective.DiskAt(path) }
+// MatchOfPath returns the expression that selects the disk with a path.
+func MatchOfPath(path string) string { return effective.DiskAt(path) }
 
 // useNodePatch is the remedy for a config that lacks what the inventory says.
 const useNodePatch = `let the inventory set it: the entire content of ` + NodePatchFile + ` can be {{ nodePatch "VERSION" }}, with the Talos version that the configs were generated for`

@@ -27,19 +27,19 @@ type valueID struct {
 	isOutput bool // of a command
 }
 
-// layering is the patches of one config, in their order.
-type layering struct {
+// Layering is the patches of one config, in their order.
+type Layering struct {
 	config  Config
 	node    inventory.Node
-	patches []part
-	said    []*statements
+	Patches []Part
+	Said    []*statements
 	result  func() *statements
 }
 
-func newLayering(parts []part) (l layering) {
+func newLayering(parts []Part) (l Layering) {
 	for _, p := range parts[1:] {
-		if p.file != inventoryPart {
-			l.patches, l.said = append(l.patches, p), append(l.said, p.statements())
+		if p.File != InventoryPart {
+			l.Patches, l.Said = append(l.Patches, p), append(l.Said, p.statements())
 		}
 	}
 	return l
@@ -47,12 +47,12 @@ func newLayering(parts []part) (l layering) {
 
 // overrides returns the values that do not arrive in a config. Whether a value is there is read from the config that
 // Talos' library has merged. The patches only tell which of them is the cause.
-func (c Config) overrides(n inventory.Node, parts []part, documents []document) (found []override, read []patchValues) {
-	l := c.layering(n, parts, documents)
-	for i, p := range l.patches {
-		read = append(read, patchValues{p.location(), l.said[i].ids})
-		for _, s := range l.said[i].sets {
-			if w, lost := l.loss(i, s); lost {
+func (c Config) overrides(n inventory.Node, parts []Part, documents []Document) (found []override, read []patchValues) {
+	l := c.Layering(n, parts, documents)
+	for i, p := range l.Patches {
+		read = append(read, patchValues{p.location(), l.Said[i].ids})
+		for _, s := range l.Said[i].Sets {
+			if w, lost := l.Loss(i, s); lost {
 				found = append(found, l.describe(p, s, w))
 			}
 		}
@@ -60,39 +60,39 @@ func (c Config) overrides(n inventory.Node, parts []part, documents []document) 
 	return append(found, l.overriddenFields()...), read
 }
 
-func (c Config) layering(n inventory.Node, parts []part, documents []document) layering {
+func (c Config) Layering(n inventory.Node, parts []Part, documents []Document) Layering {
 	l := newLayering(parts)
 	l.config, l.node, l.result = c, n, sync.OnceValue(func() *statements { return newStatements().addDocuments(documents...) })
 	return l
 }
 
-// loss returns the patch because of which a value does not arrive. `cluster adopt` has a file for those that Talos ignores.
-func (l layering) loss(i int, s statement) (w winner, lost bool) {
-	if w, lost = l.overwriter(i, s); lost || filepath.Base(l.patches[i].file) == idleFile {
+// Loss returns the patch because of which a value does not arrive. `cluster adopt` has a file for those that Talos ignores.
+func (l Layering) Loss(i int, s Statement) (w Winner, lost bool) {
+	if w, lost = l.overwriter(i, s); lost || filepath.Base(l.Patches[i].File) == IdleFile {
 		return w, lost
 	}
 	return l.otherForm(s)
 }
 
 // location is the same in each checkout.
-func (p part) location() string { return cmp.Or(p.relative, p.file) }
+func (p Part) location() string { return cmp.Or(p.relative, p.File) }
 
-// winner is the statement of a patch because of which a value is lost.
-type winner struct {
-	part
-	statement
-	how string
+// Winner is the statement of a patch because of which a value is lost.
+type Winner struct {
+	Part
+	Statement
+	How string
 }
 
 const (
 	overridesIt        = "overrides it"
-	deletesIt          = "deletes it"
+	DeletesIt          = "deletes it"
 	replacesItsSection = "replaces its section"
 )
 
 // overwriter returns the later patch that takes a value out of the config.
-func (l layering) overwriter(i int, s statement) (w winner, lost bool) {
-	later := l.said[i+1:]
+func (l Layering) overwriter(i int, s Statement) (w Winner, lost bool) {
+	later := l.Said[i+1:]
 	if !slices.ContainsFunc(later, func(all *statements) bool { return all.documents[s.document()] }) {
 		return w, false
 	}
@@ -102,12 +102,12 @@ func (l layering) overwriter(i int, s statement) (w winner, lost bool) {
 	if l.result().has(s, s.value) {
 		return w, false
 	}
-	spelled, isRead := l.said[i].spelled()[s.id]
+	spelled, isRead := l.Said[i].spelled()[s.id]
 	if isRead && l.result().has(s, spelled) {
 		return w, false
 	}
-	if w, lost = l.lastWord(i+1, s.listed, func(other statement) bool { return other.covers(s) }); lost {
-		return w, w.how == deletesIt || w.value != s.value
+	if w, lost = l.LastWord(i+1, s.Listed, func(other Statement) bool { return other.Covers(s) }); lost {
+		return w, w.How == DeletesIt || w.value != s.value
 	}
 	if spelled == "" || spelled == "0" {
 		return w, false
@@ -115,17 +115,17 @@ func (l layering) overwriter(i int, s statement) (w winner, lost bool) {
 	return l.replacer(i+1, s)
 }
 
-// lastWord returns the last statement that matches, from a patch on. An item of a list is rather lost to a deletion
+// LastWord returns the last statement that matches, from a patch on. An item of a list is rather lost to a deletion
 // than to a later item.
-func (l layering) lastWord(from int, listed bool, matches func(statement) bool) (w winner, found bool) {
-	for i := len(l.said) - 1; i >= from; i-- {
-		if j := slices.IndexFunc(l.said[i].sets, matches); j >= 0 && !found {
-			if w, found = (winner{l.patches[i], l.said[i].sets[j], overridesIt}), true; !listed {
+func (l Layering) LastWord(from int, listed bool, matches func(Statement) bool) (w Winner, found bool) {
+	for i := len(l.Said) - 1; i >= from; i-- {
+		if j := slices.IndexFunc(l.Said[i].Sets, matches); j >= 0 && !found {
+			if w, found = (Winner{l.Patches[i], l.Said[i].Sets[j], overridesIt}), true; !listed {
 				return w, true
 			}
 		}
-		if j := slices.IndexFunc(l.said[i].deletes, matches); j >= 0 {
-			return winner{l.patches[i], l.said[i].deletes[j], deletesIt}, true
+		if j := slices.IndexFunc(l.Said[i].Deletes, matches); j >= 0 {
+			return Winner{l.Patches[i], l.Said[i].Deletes[j], DeletesIt}, true
 		}
 	}
 	return w, found
@@ -133,11 +133,11 @@ func (l layering) lastWord(from int, listed bool, matches func(statement) bool) 
 
 // replacer returns the patch that sets the nearest value. Talos replaces some mappings as a whole, such as an audit
 // policy, and each patch of a document replaces its CEL expression.
-func (l layering) replacer(from int, s statement) (w winner, found bool) {
-	for above := s; len(above.path) > 2 || len(above.path) > 0 && s.kind != mainKind; {
-		above.path = above.path[:len(above.path)-1]
-		if w, found = l.lastWord(from, false, above.covers); found {
-			w.how = replacesItsSection
+func (l Layering) replacer(from int, s Statement) (w Winner, found bool) {
+	for above := s; len(above.Path) > 2 || len(above.Path) > 0 && s.Kind != MainKind; {
+		above.Path = above.Path[:len(above.Path)-1]
+		if w, found = l.LastWord(from, false, above.Covers); found {
+			w.How = replacesItsSection
 			return w, true
 		}
 	}
@@ -147,92 +147,92 @@ func (l layering) replacer(from int, s statement) (w winner, found bool) {
 // precedence is a key that Talos ignores beside another one, without a conflict. "*" stands for the same name in both.
 // The rows are from machinery's config/container/container.go, and for the disk from Talos' installer.
 type precedence struct {
-	loser, winner place
+	loser, winner Place
 	named         bool // the name is that of the winning document
 }
 
 var precedences = []precedence{
-	{loser: at(mainKind, "machine.install.disk"), winner: at(mainKind, "machine.install.diskSelector")},
-	{loser: at(mainKind, "machine.sysctls.*"), winner: at("SysctlConfig", "params.*")},
-	{loser: at(mainKind, "machine.sysfs.*"), winner: at("SysfsConfig", "params.*")},
-	{loser: at(mainKind, "machine.env.*"), winner: at("EnvironmentConfig", "variables.*")},
-	{loser: at(mainKind, "machine.udev.rules"), winner: at("UdevRulesConfig", "")},
-	{loser: at(mainKind, "machine.registries.mirrors.*"), winner: at("RegistryMirrorConfig", ""), named: true},
-	{loser: at(mainKind, "machine.registries.config.*.auth"), winner: at("RegistryAuthConfig", ""), named: true},
-	{loser: at(mainKind, "machine.registries.config.*.tls"), winner: at("RegistryTLSConfig", ""), named: true},
+	{loser: At(MainKind, "machine.install.disk"), winner: At(MainKind, "machine.install.diskSelector")},
+	{loser: At(MainKind, "machine.sysctls.*"), winner: At("SysctlConfig", "params.*")},
+	{loser: At(MainKind, "machine.sysfs.*"), winner: At("SysfsConfig", "params.*")},
+	{loser: At(MainKind, "machine.env.*"), winner: At("EnvironmentConfig", "variables.*")},
+	{loser: At(MainKind, "machine.udev.rules"), winner: At("UdevRulesConfig", "")},
+	{loser: At(MainKind, "machine.registries.mirrors.*"), winner: At("RegistryMirrorConfig", ""), named: true},
+	{loser: At(MainKind, "machine.registries.config.*.auth"), winner: At("RegistryAuthConfig", ""), named: true},
+	{loser: At(MainKind, "machine.registries.config.*.tls"), winner: At("RegistryTLSConfig", ""), named: true},
 }
 
 // rival returns the place that wins over a statement.
-func (p precedence) rival(s statement) (rival statement, applies bool) {
-	if s.kind != p.loser.kind || len(s.path) < len(p.loser.path) {
+func (p precedence) rival(s Statement) (rival Statement, applies bool) {
+	if s.Kind != p.loser.Kind || len(s.Path) < len(p.loser.Path) {
 		return rival, false
 	}
 	name := ""
-	for i, key := range p.loser.path {
+	for i, key := range p.loser.Path {
 		if key == "*" {
-			name = s.path[i]
-		} else if key != s.path[i] {
+			name = s.Path[i]
+		} else if key != s.Path[i] {
 			return rival, false
 		}
 	}
-	if rival.place = p.winner; p.named {
+	if rival.Place = p.winner; p.named {
 		rival.name = name
-	} else if p.winner.last() == "*" {
-		rival.path = append(slices.Clone(p.winner.path[:len(p.winner.path)-1]), name)
+	} else if p.winner.Last() == "*" {
+		rival.Path = append(slices.Clone(p.winner.Path[:len(p.winner.Path)-1]), name)
 	}
 	return rival, true
 }
 
 // otherForm returns the key for which Talos ignores a value that is in the config.
-func (l layering) otherForm(s statement) (w winner, lost bool) {
+func (l Layering) otherForm(s Statement) (w Winner, lost bool) {
 	for _, p := range precedences {
 		rival, applies := p.rival(s)
-		if !applies || !slices.ContainsFunc(l.result().sets, rival.covers) ||
-			slices.ContainsFunc(l.result().sets, func(other statement) bool { return rival.covers(other) && other.value == s.value }) {
+		if !applies || !slices.ContainsFunc(l.result().Sets, rival.Covers) ||
+			slices.ContainsFunc(l.result().Sets, func(other Statement) bool { return rival.Covers(other) && other.value == s.value }) {
 			continue
 		}
-		if w, lost = l.lastWord(0, false, rival.covers); !lost {
-			w.part = l.config.of().recipe.parts[0]
+		if w, lost = l.LastWord(0, false, rival.Covers); !lost {
+			w.Part = l.config.Of().Recipe.Parts[0]
 		}
-		w.how = "has " + strings.TrimSuffix(keyName(documentID{kind: p.winner.kind}, p.winner.path), ".*") + ", which takes precedence"
+		w.How = "has " + strings.TrimSuffix(KeyName(DocumentID{Kind: p.winner.Kind}, p.winner.Path), ".*") + ", which takes precedence"
 		return w, true
 	}
 	return w, false
 }
 
-// keyOf returns the name of a statement's key without secrets.
-func (l layering) keyOf(p part, s statement) string {
-	id, path := s.document(), slices.Clone(s.path)
-	if p.protected && id.name != "" {
-		id.name = hiddenName
+// KeyOf returns the name of a statement's key without secrets.
+func (l Layering) KeyOf(p Part, s Statement) string {
+	id, path := s.document(), slices.Clone(s.Path)
+	if p.Protected && id.Name != "" {
+		id.Name = HiddenName
 	}
 	for i, key := range path {
 		if p.hidesKey(key) {
-			path[i] = hiddenName
+			path[i] = HiddenName
 		}
 	}
-	if id.name != "" && slices.Equal(path, []string{"name"}) {
+	if id.Name != "" && slices.Equal(path, []string{"name"}) {
 		path = nil
 	}
-	key := keyName(id, path)
-	if p.refill != nil {
-		key = l.config.of().recipe.withoutSecretData(key)
+	key := KeyName(id, path)
+	if p.Refill != nil {
+		key = l.config.Of().Recipe.withoutSecretData(key)
 	}
 	return key
 }
 
-func (l layering) describe(p part, s statement, w winner) override {
-	key := l.keyOf(p, s)
-	f := origin{p, entry{line: s.line}}.locate(findingAt(l.node, p.field, inventory.Warning, inventory.RuleConfigOverridden, "", ""))
+func (l Layering) describe(p Part, s Statement, w Winner) override {
+	key := l.KeyOf(p, s)
+	f := Origin{p, Entry{Line: s.Line}}.locate(findingAt(l.node, p.field, inventory.Warning, inventory.RuleConfigOverridden, "", ""))
 	if p.relative == "" {
-		key += " of " + p.file
-	} else if f.Line > 0 && !p.protected && p.refill == nil {
+		key += " of " + p.File
+	} else if f.Line > 0 && !p.Protected && p.Refill == nil {
 		f.Column = s.column
 	}
-	return override{valueID{file: p.location(), id: s.id, isOutput: p.relative == "" && !filepath.IsAbs(p.file)}, f, key, w.where(), w.how}
+	return override{valueID{file: p.location(), id: s.id, isOutput: p.relative == "" && !filepath.IsAbs(p.File)}, f, key, w.where(), w.How}
 }
 
-func (w winner) where() string {
-	line, _ := origin{w.part, entry{line: w.line}}.position()
+func (w Winner) where() string {
+	line, _ := Origin{w.Part, Entry{Line: w.Line}}.Position()
 	return inventory.Origin{File: w.location(), Line: line}.String()
 }

@@ -12,7 +12,7 @@ import (
 type configField struct {
 	name   string
 	value  func(inventory.Node) string
-	places []place
+	places []Place
 	// ofBoot means that with networkFrom: patches, it is only for the network boot and may differ.
 	ofBoot bool
 }
@@ -21,50 +21,50 @@ func (f configField) id(n inventory.Node) valueID {
 	return valueID{file: n.Origin(f.name).File, id: f.name, isField: true}
 }
 
-func inLinks(key string) []place {
-	all := mainKeys("machine.network.interfaces."+key, "machine.network.interfaces.vlans."+key)
-	for _, kind := range linkKinds {
-		all = append(all, at(kind, key))
+func inLinks(key string) []Place {
+	all := MainKeys("machine.network.interfaces."+key, "machine.network.interfaces.vlans."+key)
+	for _, kind := range LinkKinds {
+		all = append(all, At(kind, key))
 	}
 	return all
 }
 
 var (
-	nameserverPlaces = append(mainKeys("machine.network.nameservers"), at("ResolverConfig", "nameservers.address"))
-	timeServerPlaces = append(mainKeys("machine.time.servers"), at("TimeSyncConfig", "ntp.servers"))
+	NameserverPlaces = append(MainKeys("machine.network.nameservers"), At("ResolverConfig", "nameservers.address"))
+	TimeServerPlaces = append(MainKeys("machine.time.servers"), At("TimeSyncConfig", "ntp.servers"))
 	configFields     = []configField{
-		{"clusterEndpoint", func(n inventory.Node) string { return n.ClusterEndpoint }, endpointPlaces, false},
+		{"clusterEndpoint", func(n inventory.Node) string { return n.ClusterEndpoint }, EndpointPlaces, false},
 		{"mtu", func(n inventory.Node) string { return n.MTU }, inLinks("mtu"), false},
 		{"gateway", func(n inventory.Node) string { return n.Gateway }, inLinks("routes.gateway"), true},
-		{"vlan", func(n inventory.Node) string { return n.VLAN }, append(mainKeys("machine.network.interfaces.vlans.vlanId"), at("VLANConfig", "vlanID")), true},
-		{"bond.mode", func(n inventory.Node) string { return n.Bond.Mode }, append(mainKeys("machine.network.interfaces.bond.mode"), at("BondConfig", "bondMode")), true},
-		{"dns0", func(n inventory.Node) string { return n.DNS0 }, nameserverPlaces, true},
-		{"dns1", func(n inventory.Node) string { return n.DNS1 }, nameserverPlaces, true},
-		{"ntp", func(n inventory.Node) string { return n.NTP }, timeServerPlaces, true},
+		{"vlan", func(n inventory.Node) string { return n.VLAN }, append(MainKeys("machine.network.interfaces.vlans.vlanId"), At("VLANConfig", "vlanID")), true},
+		{"bond.mode", func(n inventory.Node) string { return n.Bond.Mode }, append(MainKeys("machine.network.interfaces.bond.mode"), At("BondConfig", "bondMode")), true},
+		{"dns0", func(n inventory.Node) string { return n.DNS0 }, NameserverPlaces, true},
+		{"dns1", func(n inventory.Node) string { return n.DNS1 }, NameserverPlaces, true},
+		{"ntp", func(n inventory.Node) string { return n.NTP }, TimeServerPlaces, true},
 	}
 )
 
-func (l layering) overriddenFields() (found []override) {
+func (l Layering) overriddenFields() (found []override) {
 	for _, field := range configFields {
 		value := field.value(l.node)
 		if value == "" || !l.node.GeneratesConfig() || field.ofBoot && l.node.NetworkFrom == inventory.NetworkFromPatches {
 			continue
 		}
-		if endpoint := l.config.of().facts.endpoint; field.name == "clusterEndpoint" && isOwnProxy(endpoint) {
+		if endpoint := l.config.Of().Facts.endpoint; field.name == "clusterEndpoint" && isOwnProxy(endpoint) {
 			continue
 		}
-		concerns := func(s statement) bool { return slices.ContainsFunc(field.places, s.contains) }
-		w, touched := l.lastWord(0, false, concerns)
-		if touched && !slices.ContainsFunc(l.result().sets, func(s statement) bool { return concerns(s) && sameText(s.value, value) }) {
+		concerns := func(s Statement) bool { return slices.ContainsFunc(field.places, s.Contains) }
+		w, touched := l.LastWord(0, false, concerns)
+		if touched && !slices.ContainsFunc(l.result().Sets, func(s Statement) bool { return concerns(s) && sameText(s.value, value) }) {
 			f := findingAt(l.node, field.name, inventory.Warning, inventory.RuleConfigOverridden, "", "")
-			found = append(found, override{field.id(l.node), f, field.name, w.where(), w.how})
+			found = append(found, override{field.id(l.node), f, field.name, w.where(), w.How})
 		}
 	}
 	return found
 }
 
 // isOwnProxy reports whether nodes use an endpoint such as that of KubePrism. Clients need clusterEndpoint beside it.
-func isOwnProxy(endpoint string) bool { return endpoint != "" && checkEndpoint(endpoint) != nil }
+func isOwnProxy(endpoint string) bool { return endpoint != "" && CheckEndpoint(endpoint) != nil }
 
 // sameText allows for the spellings of an IPv6 address.
 func sameText(a, b string) bool {
@@ -75,11 +75,11 @@ func sameText(a, b string) bool {
 
 // diskPatch returns " (FILE:LINE)" for the last patch that chooses the install disk, or "".
 func (c Config) diskPatch() string {
-	r, places := c.of().recipe, append(mainKeys("machine.install.disk", "machine.install.diskSelector"), at(unattendedKind, "provisioning.diskSelector"))
+	r, places := c.Of().Recipe, append(MainKeys("machine.install.disk", "machine.install.diskSelector"), At(UnattendedKind, "provisioning.diskSelector"))
 	if r == nil {
 		return ""
 	}
-	w, found := newLayering(r.parts).lastWord(0, false, func(s statement) bool { return within(places, s.place) })
+	w, found := newLayering(r.Parts).LastWord(0, false, func(s Statement) bool { return Within(places, s.Place) })
 	if !found {
 		return ""
 	}

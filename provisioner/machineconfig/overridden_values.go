@@ -16,39 +16,39 @@ import (
 	"github.com/talos-provision/provision/internal/memo"
 )
 
-// statement is a scalar that a config or a patch sets, or a place that a patch deletes.
-type statement struct {
-	place
+// Statement is a scalar that a config or a patch sets, or a place that a patch deletes.
+type Statement struct {
+	Place
 	name string // of its document
 	// item has the keys of the list items above it by which Talos merges them. It is empty if they are not known.
 	item string
 	// id tells the statements of a file apart, and is the same for each node that fills in a template.
 	id           string
 	value        string // SECRET
-	listed       bool   // it is in a list that patches append to
-	line, column int
+	Listed       bool   // it is in a list that patches append to
+	Line, column int
 }
 
-func (s statement) document() documentID { return documentID{s.kind, s.name} }
+func (s Statement) document() DocumentID { return DocumentID{s.Kind, s.name} }
 
-func (s statement) key() string { return scalarKey(s.document(), s.path...) }
+func (s Statement) key() string { return ScalarKey(s.document(), s.Path...) }
 
 // sharesItem is false for two statements about different items of a list.
-func (s statement) sharesItem(other statement) bool {
+func (s Statement) sharesItem(other Statement) bool {
 	return strings.HasPrefix(s.item, other.item) || strings.HasPrefix(other.item, s.item)
 }
 
-// covers reports whether another statement is at this one's place or below it.
-func (s statement) covers(other statement) bool {
-	return s.name == other.name && s.contains(other.place) && s.sharesItem(other)
+// Covers reports whether another statement is at this one's place or below it.
+func (s Statement) Covers(other Statement) bool {
+	return s.name == other.name && s.Contains(other.Place) && s.sharesItem(other)
 }
 
 // statements is what one text says.
 type statements struct {
-	sets, deletes []statement
-	byKey         map[string][]statement // of sets
+	Sets, Deletes []Statement
+	byKey         map[string][]Statement // of sets
 	ids           map[string]bool        // of sets
-	documents     map[documentID]bool
+	documents     map[DocumentID]bool
 	isJSON        bool
 	// spelled has the values of a strategic patch as Talos writes them, by id. It lacks those that Talos takes for unset.
 	spelled func() map[string]string
@@ -57,13 +57,13 @@ type statements struct {
 var patchStatements = memo.Table[*statements]{Keep: 5 * time.Minute, Size: 1024}
 
 // statements reads a patch that has passed the limits, once for all nodes that share it.
-func (p part) statements() *statements {
-	all, _ := patchStatements.Get(memo.KeyOf(p.data), func() (*statements, error) { return statementsOf(p.data), nil })
+func (p Part) statements() *statements {
+	all, _ := patchStatements.Get(memo.KeyOf(p.Data), func() (*statements, error) { return statementsOf(p.Data), nil })
 	return all
 }
 
 func newStatements() *statements {
-	return &statements{byKey: map[string][]statement{}, ids: map[string]bool{}, documents: map[documentID]bool{}}
+	return &statements{byKey: map[string][]Statement{}, ids: map[string]bool{}, documents: map[DocumentID]bool{}}
 }
 
 func statementsOf(data []byte) *statements {
@@ -75,16 +75,16 @@ func statementsOf(data []byte) *statements {
 		case d.Root.Kind == yaml.SequenceNode:
 			all.addOperations(d.Root, d.Before)
 		default:
-			all.addDocuments(document{kind: kindOf(d.Root), root: d.Root, before: d.Before})
+			all.addDocuments(Document{Kind: kindOf(d.Root), Root: d.Root, before: d.Before})
 		}
 	}
 	return all
 }
 
-func (all *statements) addDocuments(documents ...document) *statements {
+func (all *statements) addDocuments(documents ...Document) *statements {
 	for _, d := range documents {
-		all.documents[d.id()] = true
-		all.add(statement{place: place{kind: d.kind}, name: d.id().name}, d.root, d.root, d.before)
+		all.documents[d.ID()] = true
+		all.add(Statement{Place: Place{Kind: d.Kind}, name: d.ID().Name}, d.Root, d.Root, d.before)
 	}
 	return all
 }
@@ -101,7 +101,7 @@ func spellPatch(data []byte) map[string]string {
 			continue
 		}
 		text, _ := encoder.NewEncoder(d, encoder.WithComments(encoder.CommentsDisabled)).Encode() // without a text, nothing is reported
-		for _, s := range statementsOf(text).sets {
+		for _, s := range statementsOf(text).Sets {
 			values[s.id] = s.value
 		}
 	}
@@ -110,39 +110,39 @@ func spellPatch(data []byte) map[string]string {
 
 // addOperations reads a JSON patch (RFC 6902). Each operation but an insertion into a list replaces what was there.
 func (all *statements) addOperations(list *yaml.Node, before int) {
-	all.isJSON, all.documents[documentID{kind: mainKind}] = true, true
+	all.isJSON, all.documents[DocumentID{Kind: MainKind}] = true, true
 	for _, operation := range list.Content {
-		op := scalar(operation, "op")
-		target, isItem := pointerTarget(scalar(operation, "path"))
+		op := Scalar(operation, "op")
+		target, isItem := pointerTarget(Scalar(operation, "path"))
 		if op == "test" {
 			continue
 		}
-		if value := find(operation, "value"); value != nil {
-			all.add(statement{place: target, listed: isItem}, value, value, before)
+		if value := Find(operation, "value"); value != nil {
+			all.add(Statement{Place: target, Listed: isItem}, value, value, before)
 		}
 		if op == "move" {
-			target, _ = pointerTarget(scalar(operation, "from"))
+			target, _ = pointerTarget(Scalar(operation, "from"))
 		}
 		if op == "remove" || op == "move" {
-			all.deletes = append(all.deletes, statement{place: target, line: before + operation.Line})
+			all.Deletes = append(all.Deletes, Statement{Place: target, Line: before + operation.Line})
 		}
 	}
 }
 
 // mergeKeys tell apart the items of the lists that Talos merges: interfaces, VLANs, admission plugins and files of extensions.
-var mergeKeys = append(slices.Clone(itemKeys), "name", "mountPath")
+var mergeKeys = append(slices.Clone(ItemKeys), "name", "mountPath")
 
 // add reads a value. start is its key, or the value itself in a list.
-func (all *statements) add(s statement, start, node *yaml.Node, before int) {
-	s.line, s.column, node = before+start.Line, start.Column, find(node)
+func (all *statements) add(s Statement, start, node *yaml.Node, before int) {
+	s.Line, s.column, node = before+start.Line, start.Column, Find(node)
 	switch {
-	case scalar(node, "$patch") == "delete":
-		all.deletes = append(all.deletes, s)
+	case Scalar(node, "$patch") == "delete":
+		all.Deletes = append(all.Deletes, s)
 	case node.Kind == yaml.MappingNode:
 		for i := 0; i+1 < len(node.Content); i += 2 {
 			key, below := node.Content[i], s
-			below.place = s.below(key.Value)
-			if key.ShortTag() != "!!merge" && (len(s.path) > 0 || !slices.Contains([]string{"apiVersion", "kind", "version"}, key.Value)) {
+			below.Place = s.Below(key.Value)
+			if key.ShortTag() != "!!merge" && (len(s.Path) > 0 || !slices.Contains([]string{"apiVersion", "kind", "version"}, key.Value)) {
 				all.add(below, key, node.Content[i+1], before)
 			}
 		}
@@ -153,19 +153,23 @@ func (all *statements) add(s statement, start, node *yaml.Node, before int) {
 	case node.ShortTag() != "!!null":
 		key := s.key()
 		s.value, s.id = node.Value, key+"\x00"+strconv.Itoa(len(all.byKey[key]))
-		all.sets, all.byKey[key], all.ids[s.id] = append(all.sets, s), append(all.byKey[key], s), true
+		all.Sets, all.byKey[key], all.ids[s.id] = append(all.Sets, s), append(all.byKey[key], s), true
 	}
 }
 
-func (all *statements) itemOf(list statement, item *yaml.Node) statement {
-	i := slices.IndexFunc(mergeKeys, func(key string) bool { return canonical(find(item, key)) != "" })
-	if list.listed = i < 0; !list.listed && !all.isJSON {
-		list.item += canonical(find(item, mergeKeys[i])) + "/"
+func (all *statements) itemOf(list Statement, item *yaml.Node) Statement {
+	i := slices.IndexFunc(mergeKeys, func(key string) bool { return Canonical(Find(item, key)) != "" })
+	if list.Listed = i < 0; !list.Listed && !all.isJSON {
+		list.item += Canonical(Find(item, mergeKeys[i])) + "/"
 	}
 	return list
 }
 
 // has reports whether a statement's place has a value.
-func (all *statements) has(s statement, value string) bool {
-	return slices.ContainsFunc(all.byKey[s.key()], func(other statement) bool { return other.value == value && other.sharesItem(s) })
+func (all *statements) has(s Statement, value string) bool {
+	return slices.ContainsFunc(all.byKey[s.key()], func(other Statement) bool { return other.value == value && other.sharesItem(s) })
+}
+
+func ScalarKey(id DocumentID, path ...string) string {
+	return strings.Join(append([]string{id.Kind, id.Name}, path...), "\x00")
 }

@@ -25,7 +25,7 @@ import (
 
 // patch is a strategic patch or a JSON patch (RFC 6902), as talosctl accepts them.
 type patch struct {
-	part
+	Part
 	steps    []configpatcher.Patch
 	measured bool   // the config is checked against the limits after each step
 	base     Config // the config before any patch
@@ -63,7 +63,7 @@ func (s Source) patchesOf(n inventory.Node, r inventory.Reference, onHost *copie
 	for _, l := range locations {
 		p, err := s.listedPatch(n, r, l, onHost)
 		switch {
-		case s.leftOut.skips(err), err == nil && isEmpty(p.data):
+		case s.leftOut.skips(err), err == nil && isEmpty(p.Data):
 			continue
 		case err != nil:
 			return nil, moveInto(s.fromInventory(r, l), err)
@@ -77,20 +77,20 @@ func (s Source) patchesOf(n inventory.Node, r inventory.Reference, onHost *copie
 	return patches, nil
 }
 
-func (s Source) parsePatch(n inventory.Node, r inventory.Reference, l Location, p part, used *allowance) (patch, error) {
+func (s Source) parsePatch(n inventory.Node, r inventory.Reference, l Location, p Part, used *allowance) (patch, error) {
 	if err := used.take(n, p); err != nil {
 		return patch{}, err
 	}
 	p.relative = s.fromInventory(r, l)
-	p.protected = p.protected || filepath.IsAbs(r.Written) // a file of this host is in no repository
-	loaded, err := configpatcher.LoadPatch(p.data)
+	p.Protected = p.Protected || filepath.IsAbs(r.Written) // a file of this host is in no repository
+	loaded, err := configpatcher.LoadPatch(p.Data)
 	if err != nil {
 		if c := p.invisible(); c != nil {
-			o := origin{p, entry{line: c.Line, node: &yaml.Node{Column: c.Column}}}
+			o := Origin{p, Entry{Line: c.Line, Node: &yaml.Node{Column: c.Column}}}
 			return patch{}, o.problem(n, c.Hint, "%s%s", o.where(), c.Message)
 		}
 		o, hint := p.unreadable(err)
-		return patch{}, refuseUnfilled(n, p, o.problem(n, cmp.Or(hint, patchHint(err)), "%s is not a valid machine config patch: %w", p.name(), redacted(err, p)))
+		return patch{}, refuseUnfilled(n, p, o.problem(n, cmp.Or(hint, patchHint(err)), "%s is not a valid machine config patch: %w", p.name(), Redacted(err, p)))
 	}
 	next, err := used.steps(n, p, loaded)
 	next.base = s.base
@@ -108,19 +108,19 @@ func isEmpty(data []byte) bool {
 func (c Config) patch(n inventory.Node, patches []patch) (Config, error) {
 	inputs := append(make([][]byte, 0, 2+2*len(patches)), []byte(n.ID()), []byte(c.Digest())) // an error is about one node
 	for _, p := range patches {
-		inputs = append(inputs, []byte(p.relative), p.data)
+		inputs = append(inputs, []byte(p.relative), p.Data)
 	}
 	return made.Get(memo.KeyOf(inputs...), func() (Config, error) { return c.applyPatches(n, patches) })
 }
 
 func (c Config) applyPatches(n inventory.Node, patches []patch) (Config, error) {
-	documents, err := documentsOf(c.Data())
+	documents, err := DocumentsOf(c.Data())
 	if err != nil {
 		return Config{}, err
 	}
-	var known, foreign []document
+	var known, foreign []Document
 	for _, d := range documents {
-		if isKnown(d.kind) {
+		if IsKnown(d.Kind) {
 			known = append(known, d)
 		} else {
 			foreign = append(foreign, d)
@@ -145,7 +145,7 @@ func (c Config) applyPatches(n inventory.Node, patches []patch) (Config, error) 
 // applyKeepingDisk is apply for a patch that may set other fields of an UnattendedInstallConfig than its disk selector.
 // Talos replaces the selector even with an empty one, and then rejects the config. With machine.install, the disk stays.
 func (p patch) applyKeepingDisk(n inventory.Node, before configpatcher.Input) (configpatcher.Input, error) {
-	if !bytes.Contains(p.data, []byte(unattendedKind)) {
+	if !bytes.Contains(p.Data, []byte(UnattendedKind)) {
 		return p.apply(n, before)
 	}
 	selector, _ := readDiskSelector(before)
@@ -156,7 +156,7 @@ func (p patch) applyKeepingDisk(n inventory.Node, before configpatcher.Input) (c
 	if left, installs := readDiskSelector(after); !installs || !left.IsZero() || selector.IsZero() {
 		return after, nil
 	}
-	if _, deletes := p.first(func(e entry) bool { return e.kind == unattendedKind && e.node.Value == "$patch" }); deletes {
+	if _, deletes := p.first(func(e Entry) bool { return e.Kind == UnattendedKind && e.Node.Value == "$patch" }); deletes {
 		return after, nil
 	}
 	document := runtime.NewUnattendedInstallConfigV1Alpha1()
@@ -182,20 +182,20 @@ var failedDelete = regexp.MustCompile(`failed to delete path '(.*)': lookup fail
 // refuse explains an error of the library about the patch.
 func (p patch) refuse(n inventory.Node, err error) error {
 	if m := failedDelete.FindStringSubmatch(err.Error()); m != nil {
-		o, found := p.first(func(e entry) bool { return e.isKey && strings.Join(e.path, ".") == m[1] })
+		o, found := p.first(func(e Entry) bool { return e.IsKey && strings.Join(e.Path, ".") == m[1] })
 		if !found { // it is an item of a list
 			o = p.subjectOf(m[1])
-			o.place = place{}
+			o.Place = Place{}
 		}
 		return o.problem(n, p.deletionHint(o), "%s deletes %s, which the machine config of %s does not have", p.name(), m[1], n.ID())
 	}
-	return refuseUnfilled(n, p.part, p.subjectOf(err.Error()).problem(n, patchHint(err), "%s cannot be applied to the machine config: %w", p.name(), redacted(err, p.part)))
+	return refuseUnfilled(n, p.Part, p.subjectOf(err.Error()).problem(n, patchHint(err), "%s cannot be applied to the machine config: %w", p.name(), Redacted(err, p.Part)))
 }
 
-func join(documents []document) []byte {
+func join(documents []Document) []byte {
 	parts := make([][]byte, 0, len(documents))
 	for _, d := range documents {
-		parts = append(parts, append(bytes.TrimRight(bytes.Clone(d.content), "\n"), '\n'))
+		parts = append(parts, append(bytes.TrimRight(bytes.Clone(d.Content), "\n"), '\n'))
 	}
 	return bytes.Join(parts, []byte("---\n"))
 }
@@ -204,14 +204,14 @@ func isUnknownKind(err error) bool { return strings.Contains(err.Error(), "not r
 
 func patchHint(err error) string {
 	if isUnknownKind(err) {
-		return "fix the kind; this version of provision supports kinds up to Talos 1." + strconv.Itoa(newestKnown) + ", so add a newer document to the node with talosctl, or to a machineConfig file: it is kept in both cases"
+		return "fix the kind; this version of provision supports kinds up to Talos 1." + strconv.Itoa(NewestKnown) + ", so add a newer document to the node with talosctl, or to a machineConfig file: it is kept in both cases"
 	}
 	return "test it with talosctl machineconfig patch"
 }
 
-// redacted removes the values from an error of the library. It contains an unknown key with
+// Redacted removes the values from an error of the library. It contains an unknown key with
 // everything below it. about are the files from which the library may have it.
-func redacted(err error, about ...part) error {
+func Redacted(err error, about ...Part) error {
 	message := err.Error()
 	if _, listing, unknown := strings.Cut(message, unknownKeys); unknown {
 		return fmt.Errorf("unknown keys: %s", strings.Join(keyPaths(listing, about...), ", "))
@@ -227,7 +227,7 @@ const unknownKeys = "unknown keys found during decoding:\n"
 var wrongType = regexp.MustCompile(`line (\d+): cannot (?:unmarshal|construct)`)
 
 // keyPaths returns the dotted paths of the keys in a YAML text, without values, and without the keys that one of the files hides.
-func keyPaths(listing string, about ...part) []string {
+func keyPaths(listing string, about ...Part) []string {
 	var root yaml.Node
 	if err := yaml.Unmarshal([]byte(listing), &root); err != nil || len(root.Content) == 0 {
 		return []string{"…"}
@@ -239,8 +239,8 @@ func keyPaths(listing string, about ...part) []string {
 		case node.Kind == yaml.MappingNode && len(node.Content) > 0:
 			for i := 0; i+1 < len(node.Content); i += 2 {
 				key := node.Content[i].Value
-				if slices.ContainsFunc(about, func(p part) bool { return p.hidesKey(key) }) {
-					key = hiddenName
+				if slices.ContainsFunc(about, func(p Part) bool { return p.hidesKey(key) }) {
+					key = HiddenName
 				}
 				walk(node.Content[i+1], strings.TrimPrefix(path+"."+key, "."))
 			}

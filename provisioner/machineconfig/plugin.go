@@ -19,12 +19,12 @@ type plugin struct {
 
 func (p *plugin) read(kind string, d *yaml.Node) {
 	switch kind {
-	case mainKind:
-		p.none = scalar(d, "cluster", "network", "cni", "name") == "none"
-		p.manifests = p.manifests || len(items(find(d, "cluster", "extraManifests"))) > 0 ||
-			slices.ContainsFunc(findAll(d, "cluster", "inlineManifests", "contents"), mayBePlugin)
+	case MainKind:
+		p.none = Scalar(d, "cluster", "network", "cni", "name") == "none"
+		p.manifests = p.manifests || len(Items(Find(d, "cluster", "extraManifests"))) > 0 ||
+			slices.ContainsFunc(FindAll(d, "cluster", "inlineManifests", "contents"), mayBePlugin)
 	case "KubeInlineManifestConfig":
-		p.manifests = p.manifests || mayBePlugin(find(d, "manifest"))
+		p.manifests = p.manifests || mayBePlugin(Find(d, "manifest"))
 	case "KubeExternalManifestConfig":
 		p.manifests = true
 	case "KubeNetworkConfig":
@@ -42,12 +42,12 @@ var passiveKinds = []string{
 
 // mayBePlugin reports whether a manifest may start a pod, which could be a plug-in or install one.
 func mayBePlugin(manifest *yaml.Node) bool {
-	text := scalar(manifest)
+	text := Scalar(manifest)
 	if strings.Contains(text, "DaemonSet") { // this saves parsing the long manifest of a plug-in
 		return true
 	}
 	return slices.ContainsFunc(slices.Collect(input.Documents([]byte(text))), func(object input.Document) bool {
-		return !slices.Contains(passiveKinds, scalar(object.Root, "kind"))
+		return !slices.Contains(passiveKinds, Scalar(object.Root, "kind"))
 	})
 }
 
@@ -56,13 +56,13 @@ func (p plugin) ofTalos() bool { return !p.none && (!p.subnets || p.flannel) }
 
 // NetworkFromManifests reports whether only the config's manifests can bring a network plug-in.
 func (c Config) NetworkFromManifests() bool {
-	p := c.of().facts.plugin
+	p := c.Of().Facts.plugin
 	return p.manifests && !p.ofTalos()
 }
 
 // BringsNetwork reports whether the config installs a network plug-in, or manifests that may
 // contain one. Otherwise no node of the cluster is Ready until a person installs one.
 func (c Config) BringsNetwork() bool {
-	p := c.of().facts.plugin
+	p := c.Of().Facts.plugin
 	return p.manifests || p.ofTalos()
 }

@@ -15,20 +15,20 @@ import (
 // would find in it. The files are given by their paths, and include all patches of the node. So secrets
 // can be tried before they reach a disk.
 func (s Source) Preview(n inventory.Node, files map[string][]byte) (Config, inventory.Findings, error) {
-	c, parts, err := s.readFrom(n, files)
+	c, parts, err := s.ReadFrom(n, files)
 	if err != nil {
 		return Config{}, nil, err
 	}
 	return c, c.previewed(n, parts), nil
 }
 
-func (c Config) previewed(n inventory.Node, parts []part) inventory.Findings {
+func (c Config) previewed(n inventory.Node, parts []Part) inventory.Findings {
 	findings := c.Check(n)
 	return slices.Concat(findings, c.verdict(n, parts, findings), c.checkManifests(n, parts))
 }
 
-// readFrom is read with files that are in memory.
-func (s Source) readFrom(n inventory.Node, files map[string][]byte) (Config, []part, error) {
+// ReadFrom is read with files that are in memory.
+func (s Source) ReadFrom(n inventory.Node, files map[string][]byte) (Config, []Part, error) {
 	s.inputs = &inputs{files: map[string]unique.Handle[string]{}, complete: true}
 	keep := func(path string) {
 		s.inputs.files[fmt.Sprintf("%q", []string{path})] = unique.Make(string(files[path]))
@@ -56,5 +56,5 @@ func (s Source) readFrom(n inventory.Node, files map[string][]byte) (Config, []p
 			s.inputs.files["the files of "+folder.Path] = unique.Make(strings.Join(names, "\x00"))
 		}
 	}
-	return s.read(n)
+	return s.ReadParts(n)
 }

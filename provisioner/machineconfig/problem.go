@@ -48,9 +48,9 @@ func findingAt(n inventory.Node, field string, severity inventory.Severity, rule
 }
 
 // syntaxProblem returns an error about the text of a file, with the line that err may have.
-func (p part) syntaxProblem(n inventory.Node, rule inventory.Rule, err error) error {
-	found := problem(n, p.field, rule, hintOf(err), "%s: %w", filePlace(p.file, err), bare(err))
-	if at, has := errors.AsType[atLine](err); has && !p.protected { // decrypted text has other lines
+func (p Part) syntaxProblem(n inventory.Node, rule inventory.Rule, err error) error {
+	found := problem(n, p.field, rule, hintOf(err), "%s: %w", filePlace(p.File, err), bare(err))
+	if at, has := errors.AsType[atLine](err); has && !p.Protected { // decrypted text has other lines
 		found.line = at.line
 	}
 	return found

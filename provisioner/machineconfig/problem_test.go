@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -28,19 +29,19 @@ func TestOneMistakeGivesOneAnnotationAtItsOwnLine(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := generating(t, "v1.13.9", "v1.13", map[string]string{
-				"defaults": "configPatches: [../../all/]\n" + tc.defaults, "all/a.yaml": sysctl("a", "b"), "nodes/k8s/n2.yaml": "labels: {role: worker}\n", tc.file: tc.text,
+			s := configtest.Generating(t, "v1.13.9", "v1.13", map[string]string{
+				"defaults": "configPatches: [../../all/]\n" + tc.defaults, "all/a.yaml": configtest.Sysctl("a", "b"), "nodes/k8s/n2.yaml": "labels: {role: worker}\n", tc.file: tc.text,
 			})
-			tree, findings, err := inventory.Load(s.source.Inventory)
+			tree, findings, err := inventory.Load(s.Source.Inventory)
 			if err != nil {
 				t.Fatal(err)
 			}
-			findings = findings.With(new(machineconfig.Reviewer).Check(s.source, tree.Nodes))
+			findings = findings.With(new(machineconfig.Reviewer).Check(s.Source, tree.Nodes))
 			var out strings.Builder
 			if err := findings.WriteAnnotations(&out, inventory.Report{Root: "nodes"}); err != nil || len(findings) != 1 {
 				t.Fatalf("%v\n%s", err, findings)
 			}
-			contains(t, out.String(), "::error file="+tc.file+",line="+tc.line+",", tc.want)
+			configtest.Contains(t, out.String(), "::error file="+tc.file+",line="+tc.line+",", tc.want)
 		})
 	}
 }

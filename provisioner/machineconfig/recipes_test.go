@@ -12,42 +12,26 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	talosconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/derive"
 	"github.com/talos-provision/provision/provisioner/machineconfig/patches"
 )
 
 // initialized returns a site like that of `cluster init`, with the control plane n1 and the workers n2 and n3. The paths of
 // the patches begin in the cluster's folder c.
-func initialized(t *testing.T, talos, contract, defaults string, files ...patches.File) site {
+func initialized(t *testing.T, talos, contract, defaults string, files ...patches.File) configtest.Site {
 	t.Helper()
 	all := map[string]string{
-		"defaults":          "configPatches: ['../../c/" + strings.Join(machineconfig.PatchFolders(), "', '../../c/") + "']\n" + defaults,
+		"defaults":          "configPatches: ['../../c/" + strings.Join(derive.PatchFolders(), "', '../../c/") + "']\n" + defaults,
 		"nodes/k8s/n2.yaml": "labels: {role: worker}\n", "nodes/k8s/n3.yaml": "labels: {role: worker}\n", "c/all/common.yaml": "",
 	}
 	for _, f := range files {
 		all["c/"+f.Path] = f.Text
 	}
-	return generating(t, talos, contract, all)
-}
-
-// loaded returns the valid configs of a control plane and a worker, as Talos reads them.
-func (s site) loaded(t *testing.T) (providers []config.Provider) {
-	t.Helper()
-	for _, n := range s.nodes(t)[:2] {
-		c, _, err := s.source.Render(n)
-		if err != nil {
-			t.Fatal(err)
-		}
-		provider, err := configloader.NewFromBytes(c.Data())
-		if err != nil {
-			t.Fatal(err)
-		}
-		providers = append(providers, provider)
-	}
-	return providers
+	return configtest.Generating(t, talos, contract, all)
 }
 
 type recipeCase struct {
@@ -124,15 +108,15 @@ func TestEachRecipeIsValidAndHasItsEffect(t *testing.T) {
 			t.Run(name+" "+contract, func(t *testing.T) {
 				t.Parallel()
 				s := initialized(t, version, contract, tc.defaults, files...)
-				if found := s.check(t); len(found) > 0 {
+				if found := s.Check(t); len(found) > 0 {
 					t.Fatal(found)
 				}
-				for i, c := range s.loaded(t) {
+				for i, c := range s.Loaded(t) {
 					if want := strings.Contains(tc.roles, "cw"[i:i+1]); tc.effect(c) != want {
 						t.Errorf("the effect on the %s is %v", c.Machine().Type(), !want)
 					}
 				}
-				if tc.effect(initialized(t, version, contract, "").loaded(t)[0]) {
+				if tc.effect(initialized(t, version, contract, "").Loaded(t)[0]) {
 					t.Error("a control plane has the effect without the recipe")
 				}
 			})
@@ -173,13 +157,13 @@ func TestTalosctlAcceptsAllRecipesTogether(t *testing.T) {
 			}
 		}
 		s := initialized(t, version, contract, defaults, files...)
-		for _, c := range s.loaded(t) {
+		for _, c := range s.Loaded(t) {
 			data, err := c.Bytes()
 			if err != nil {
 				t.Fatal(err)
 			}
-			file := filepath.Join(s.dir, "config.yaml")
-			write(t, file, string(data))
+			file := filepath.Join(s.Dir, "config.yaml")
+			configtest.Write(t, file, string(data))
 			if out, err := exec.CommandContext(t.Context(), talosctl, "validate", "--mode", "metal", "--config", file).CombinedOutput(); err != nil {
 				t.Errorf("%s of %s: %v: %s", c.Machine().Type(), contract, err, out)
 			}

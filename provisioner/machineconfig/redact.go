@@ -53,15 +53,15 @@ func withoutValues(message string) string {
 
 // hidesKey reports whether a key may be a secret of the file. A missing quote or space turns a value into a key, as in
 // {password:abc,def}. The words of Talos are no secret, and neither is a key that sops has left readable.
-func (p part) hidesKey(key string) bool {
-	if !p.protected || !bytes.Contains(p.data, []byte(key)) {
+func (p Part) hidesKey(key string) bool {
+	if !p.Protected || !bytes.Contains(p.Data, []byte(key)) {
 		return false
 	}
-	o, _ := p.first(func(e entry) bool { return e.isKey && e.node.Value == key }) // a JSON patch has it in a path
-	if isField(place{cmp.Or(o.kind, mainKind), []string{key}}) {
+	o, _ := p.first(func(e Entry) bool { return e.IsKey && e.Node.Value == key }) // a JSON patch has it in a path
+	if IsField(Place{cmp.Or(o.Kind, MainKind), []string{key}}) {
 		return false
 	}
-	stored, _ := readFile(p.file) // a command has no file
+	stored, _ := readFile(p.File) // a command has no file
 	return !input.Encrypted(stored) || !bytes.Contains(stored, []byte(key))
 }
 
@@ -71,20 +71,20 @@ type values []string
 // valuesIn collects the values. It leaves out what Talos calls a version, a kind or a type, because
 // these are not secret, and its messages contain the same words.
 func valuesIn(data []byte) values {
-	documents, err := documentsOf(data)
+	documents, err := DocumentsOf(data)
 	if err != nil {
 		return nil
 	}
 	var found values
-	collect := func(e entry) bool {
-		isValue := !e.isKey && e.node.Kind == yaml.ScalarNode && e.node.ShortTag() != "!!bool" && e.node.Value != ""
-		if isValue && !slices.Contains([]string{"apiVersion", "kind", "type", "version"}, e.last()) {
-			found = append(found, e.node.Value)
+	collect := func(e Entry) bool {
+		isValue := !e.IsKey && e.Node.Kind == yaml.ScalarNode && e.Node.ShortTag() != "!!bool" && e.Node.Value != ""
+		if isValue && !slices.Contains([]string{"apiVersion", "kind", "type", "version"}, e.Last()) {
+			found = append(found, e.Node.Value)
 		}
 		return true
 	}
 	for _, d := range documents {
-		walkEntries(place{}, d.root, 0, collect)
+		WalkEntries(Place{}, d.Root, 0, collect)
 	}
 	return found
 }

@@ -11,6 +11,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -54,7 +55,7 @@ func TestNoWayOfPrintingAConfigShowsIt(t *testing.T) {
 			t.Errorf("%q is shown", secret)
 		}
 	}
-	contains(t, c.String(), "machine config (controlplane, 46 bytes, sha256 ")
+	configtest.Contains(t, c.String(), "machine config (controlplane, 46 bytes, sha256 ")
 }
 
 func TestALabelShowsNoTypeThatIsNone(t *testing.T) {

@@ -40,7 +40,7 @@ func referenceOf(n inventory.Node, field, written string) inventory.Reference {
 func (s Source) Locate(n inventory.Node, r inventory.Reference) (Location, error) {
 	l, err := s.locate(n, r)
 	if err == nil {
-		err = s.fence.checkLocation(r, l)
+		err = s.Fence.checkLocation(r, l)
 	}
 	if err != nil {
 		return Location{}, err
@@ -79,18 +79,18 @@ func (s Source) locate(n inventory.Node, r inventory.Reference) (Location, error
 }
 
 // load returns the plain text at a location. A command is run, and a file of sops is decrypted.
-func (s Source) load(n inventory.Node, field string, l Location) (part, error) {
-	p := part{field: field, file: l.String()}
+func (s Source) load(n inventory.Node, field string, l Location) (Part, error) {
+	p := Part{field: field, File: l.String()}
 	data, text, err := s.fetch(l)
 	if err == nil && s.noExec && text.Encrypted {
-		err = notRun(p.file)
+		err = notRun(p.File)
 	}
 	if err == nil {
-		trusted, refusal := s.fence.checkContent(field, l, data)
+		trusted, refusal := s.Fence.checkContent(field, l, data)
 		if p.untrusted = !trusted; refusal != nil {
 			return p, refusal
 		}
-		p.protected = text.Secret || text.Encrypted
+		p.Protected = text.Secret || text.Encrypted
 		text, err = secret.Open(context.Background(), text)
 	}
 	switch _, isInput := errors.AsType[*input.Error](err); {
@@ -100,15 +100,15 @@ func (s Source) load(n inventory.Node, field string, l Location) (part, error) {
 	case errors.Is(err, secret.ErrUnavailable):
 		s.trace.volatile()
 		return p, problem(n, field, inventory.RuleConfigSecret, "", "%w", err)
-	case err != nil && p.protected && !isInput:
+	case err != nil && p.Protected && !isInput:
 		return p, problem(n, field, inventory.RuleConfigSecret, "", "%w", err)
 	case err != nil:
 		return p, s.unreadable(n, field, l, err)
 	}
-	if !p.protected && field != "talosconfig" && field != "secretsBundle" {
-		p.protected = s.isIgnored(l.Path) || hasGitFilter(l.Path)
+	if !p.Protected && field != "talosconfig" && field != "secretsBundle" {
+		p.Protected = s.isIgnored(l.Path) || hasGitFilter(l.Path)
 	}
-	p.data = text.Data
+	p.Data = text.Data
 	return p, checkText(n, field, text)
 }
 
@@ -139,10 +139,10 @@ func notRun(name string) error {
 }
 
 // loadField returns the plain text of what a field with one value names.
-func (s Source) loadField(n inventory.Node, field, written string) (part, error) {
+func (s Source) loadField(n inventory.Node, field, written string) (Part, error) {
 	l, err := s.Locate(n, referenceOf(n, field, written))
 	if err != nil {
-		return part{}, err
+		return Part{}, err
 	}
 	return s.load(n, field, l)
 }

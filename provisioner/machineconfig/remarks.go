@@ -68,7 +68,7 @@ func remarkOn(message string) remark {
 
 // RefusesWith reports whether a version of Talos has an error of the library's validation too. An older one may be more lenient.
 func RefusesWith(talosVersion string, err error) bool {
-	runs, known := parseVersion(talosVersion)
+	runs, known := ParseVersion(talosVersion)
 
 	return slices.ContainsFunc(eachOf(err), func(one error) bool { return !known || remarkOn(one.Error()).since <= runs[1] })
 }

@@ -12,7 +12,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 )
 
@@ -32,10 +34,10 @@ func stageOf(t *testing.T, contract string, b *rotation.Bundle, patch string) st
 	if patch != "" {
 		files["patch.yaml"], files["nodes/k8s/n1.yaml"] = patch, "labels: {role: controlplane}\nconfigPatches: [../../patch.yaml]\n"
 	}
-	s := generating(t, "v1.14.1", contract, files)
+	s := configtest.Generating(t, "v1.14.1", contract, files)
 	configs := make([]machineconfig.Config, 0, 2)
-	for _, n := range s.nodes(t) {
-		c, _, err := s.source.Render(n)
+	for _, n := range s.Nodes(t) {
+		c, _, err := s.Source.Render(n)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -46,7 +48,7 @@ func stageOf(t *testing.T, contract string, b *rotation.Bundle, patch string) st
 
 func firstBundle(t *testing.T) *rotation.Bundle {
 	t.Helper()
-	text, err := bundle()
+	text, err := configtest.Bundle()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +104,7 @@ func hasPEM(all [][]byte, one []byte) bool {
 }
 
 func (c *rotating) apply(i int, next machineconfig.Config) {
-	if d := compare(c.t, c.configs[i], next); d.Refusal != "" || len(d.Breaks()) > 0 {
+	if d := configtest.Compare(c.t, c.configs[i], next); d.Refusal != "" || len(d.Breaks()) > 0 {
 		c.t.Fatalf("node %d: the pass is refused (%s), or breaks %v", i, d.Refusal, d.Breaks())
 	}
 	before := c.load(i)
@@ -185,7 +187,7 @@ func TestNoNodeMeetsASecretThatItRefusesOnTheWayThroughARotationOrBack(t *testin
 					c.roll(stageOf(t, contract, b, ""), len(c.configs))
 				}
 				last := stageOf(t, contract, b, "")
-				if keys := keysOf(compare(t, c.configs[0], last.controlPlane)) + keysOf(compare(t, c.configs[theWorker], last.worker)); keys != "" {
+				if keys := configtest.KeysOf(configtest.Compare(t, c.configs[0], last.controlPlane)) + configtest.KeysOf(configtest.Compare(t, c.configs[theWorker], last.worker)); keys != "" {
 					t.Errorf("the finished bundle differs from the last pass in %s", keys)
 				}
 				if len(c.apidAccepts) > 1 || !bytes.Equal(c.apid, b.Certs.OS.Crt) || !bytes.Equal(c.kubelet, b.Certs.K8s.Crt) {
@@ -210,7 +212,7 @@ func TestAnInventoryThatIsBehindTheNodesUndoesNoPass(t *testing.T) {
 		}
 		for i, nodes := range stages {
 			for j, inventory := range stages[:i] {
-				if d := compare(t, nodes.controlPlane, inventory.controlPlane); len(d.Keys) > 0 && len(d.Breaks()) == 0 {
+				if d := configtest.Compare(t, nodes.controlPlane, inventory.controlPlane); len(d.Keys) > 0 && len(d.Breaks()) == 0 {
 					t.Errorf("%s: stage %d would replace stage %d without consent", name, j, i)
 				}
 			}
@@ -235,12 +237,12 @@ func TestAKeyChangesByPatchesInThreeStepsAndARefusalNamesTheMissingOne(t *testin
 		from, to        int
 		breaks, missing string
 	}{{0, 1, "", ""}, {1, 2, "", ""}, {2, 3, "trust", ""}, {2, 1, "", ""}, {0, 2, "secrets", "first step"}, {0, 3, "secrets", "first step"}, {1, 3, "secrets", "must stay accepted"}} {
-		d := compare(t, steps[tc.from], steps[tc.to])
+		d := configtest.Compare(t, steps[tc.from], steps[tc.to])
 		if got := strings.Join(d.Breaks(), ","); got != tc.breaks || (d.Refusal == "") != (tc.missing == "") || !strings.Contains(d.Refusal, tc.missing) {
 			t.Errorf("from step %d to %d: it breaks %q, and the refusal is %q", tc.from, tc.to, got, d.Refusal)
 		}
 	}
-	if names, err := steps[3].OverriddenSecrets(); err != nil || !slices.Equal(names, []string{rotation.ServiceAccountKey}) {
+	if names, err := compare.OverriddenSecrets(steps[3]); err != nil || !slices.Equal(names, []string{rotation.ServiceAccountKey}) {
 		t.Errorf("the patch overrides %v (%v)", names, err)
 	}
 }
@@ -257,10 +259,10 @@ func TestARetiredEncryptionKeyStaysReadOnlyUntilItIsDropped(t *testing.T) {
 	if place(with, rotated) < 0 || place(with, old) < place(with, rotated) || place(without, old) >= 0 {
 		t.Error("the old key must follow the new one, and go with the retired keys")
 	}
-	if d := compare(t, with, without); len(d.Breaks()) > 0 {
+	if d := configtest.Compare(t, with, without); len(d.Breaks()) > 0 {
 		t.Errorf("dropping the retired key breaks %v", d.Breaks())
 	}
-	if d := compare(t, with, stageOf(t, "v1.14", dropping.Next(time.Now()), "").controlPlane); !slices.Equal(d.Breaks(), []string{"trust"}) {
+	if d := configtest.Compare(t, with, stageOf(t, "v1.14", dropping.Next(time.Now()), "").controlPlane); !slices.Equal(d.Breaks(), []string{"trust"}) {
 		t.Errorf("losing the key without that pass breaks %v", d.Breaks())
 	}
 }
@@ -269,8 +271,8 @@ func TestAWorkerGetsAPassWithANewTrustdTokenOnlyByItsReboot(t *testing.T) {
 	t.Parallel()
 	old := firstBundle(t)
 	before, after := stageOf(t, "v1.13", old, ""), stageOf(t, "v1.13", begin(t, old, rotation.TalosCA, rotation.TrustdToken), "")
-	worker, controlPlane := compare(t, before.worker, after.worker), compare(t, before.controlPlane, after.controlPlane)
+	worker, controlPlane := configtest.Compare(t, before.worker, after.worker), configtest.Compare(t, before.controlPlane, after.controlPlane)
 	if worker.Live.Data() != nil || !worker.NeedsReboot() || controlPlane.Live.Data() == nil || worker.BesidesSecrets || controlPlane.BesidesSecrets {
-		t.Errorf("only the control plane can try its CAs: %s, and the worker has %s", keysOf(controlPlane), keysOf(worker))
+		t.Errorf("only the control plane can try its CAs: %s, and the worker has %s", configtest.KeysOf(controlPlane), configtest.KeysOf(worker))
 	}
 }

@@ -51,7 +51,7 @@ func ReadSecrets(file string) (*Secrets, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	bundle, err := parseBundle(file, text.Data)
+	bundle, err := ParseBundle(file, text.Data)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s", err, cmp.Or(hintOf(err), "specify another file, or none to generate new secrets"))
 	}

@@ -18,18 +18,18 @@ func (l *links) traits(n inventory.Node) (all []string) {
 	if n.NetworkFrom == inventory.NetworkFromPatches {
 		own = inventory.Network{Address: own.Address}
 	}
-	for _, one := range l.all {
-		if one.mtu != "" && one.mtu != strconv.Itoa(int(own.MTU)) {
-			all = append(all, linkTrait+"the MTU "+one.mtu)
+	for _, one := range l.All {
+		if one.Mtu != "" && one.Mtu != strconv.Itoa(int(own.MTU)) {
+			all = append(all, linkTrait+"the MTU "+one.Mtu)
 		}
-		name := "the link " + one.name
+		name := "the link " + one.Name
 		if one.vlan != "" {
 			name = "the VLAN " + one.vlan
 		}
-		if !one.virtual || one.vlan == strconv.Itoa(int(own.VLAN)) || own.Bond != nil && one.name == own.Bond.Name {
+		if !one.Virtual || one.vlan == strconv.Itoa(int(own.VLAN)) || own.Bond != nil && one.Name == own.Bond.Name {
 			continue
 		}
-		if all = append(all, linkTrait+name); one.dhcp || len(one.addresses) > 0 || slices.ContainsFunc(l.all, func(o link) bool { return o.dhcp && o.name == one.name }) {
+		if all = append(all, linkTrait+name); one.dhcp || len(one.addresses) > 0 || slices.ContainsFunc(l.All, func(o Link) bool { return o.dhcp && o.Name == one.Name }) {
 			all = append(all, linkTrait+"an address on "+name)
 		}
 	}
@@ -54,8 +54,8 @@ var (
 		"vlanId vlanID mode bondMode dummy up mtu dhcp vip cidr addresses.address routes.network routes.destination routes.gateway")
 )
 
-func (c Config) describeLinks(n inventory.Node, documents []document) *linkDetails {
-	l := &c.of().facts.links
+func (c Config) describeLinks(n inventory.Node, documents []Document) *linkDetails {
+	l := &c.Of().Facts.Links
 	d := &linkDetails{counts: map[string]int{}}
 	d.ip, _ = netip.ParseAddr(n.IP) // countAddresses does without it
 	if n.NetworkFrom != inventory.NetworkFromPatches {
@@ -63,19 +63,19 @@ func (c Config) describeLinks(n inventory.Node, documents []document) *linkDetai
 	}
 	d.countAddresses(l)
 	for _, doc := range documents {
-		p := place{kind: doc.kind}
-		if within(ownNetwork, p) && !within(hostnamePlaces, p) {
-			d.readLink(p, doc.root)
+		p := Place{Kind: doc.Kind}
+		if Within(OwnNetwork, p) && !Within(HostnamePlaces, p) {
+			d.readLink(p, doc.Root)
 		}
-		for _, device := range items(find(doc.root, "machine", "network", "interfaces")) {
+		for _, device := range Items(Find(doc.Root, "machine", "network", "interfaces")) {
 			d.readLink(p, device)
 		}
 	}
 	for trait, count := range d.counts {
 		d.has = append(d.has, countEntries(trait, count)...)
 	}
-	if l.leases > 0 {
-		d.add(linkTrait+"DHCP on a link", len(l.with(d.ip)) == 0) // dhcpTrait is for the node's own address
+	if l.Leases > 0 {
+		d.add(linkTrait+"DHCP on a link", len(l.With(d.ip)) == 0) // dhcpTrait is for the node's own address
 	}
 	if len(l.vips) > 0 && c.ControlPlane() {
 		d.add("a virtual IP", d.given.VIP.IsValid())
@@ -101,9 +101,9 @@ func (d *linkDetails) count(things string, ipv6 bool) {
 
 // countAddresses takes the first address of a node without an ip and without DHCP for its own.
 func (d *linkDetails) countAddresses(l *links) {
-	for _, one := range l.all {
+	for _, one := range l.All {
 		for _, address := range one.addresses {
-			if !d.ip.IsValid() && l.leases == 0 {
+			if !d.ip.IsValid() && l.Leases == 0 {
 				d.ip = address
 			}
 			if address != d.ip {
@@ -116,11 +116,11 @@ func (d *linkDetails) countAddresses(l *links) {
 // countRoutes leaves out the way to the node's gateway, which the inventory or DHCP gives to a new node.
 func (d *linkDetails) countRoutes(routes []*yaml.Node) {
 	for _, route := range routes {
-		to, _ := netip.ParsePrefix(scalar(route, "network") + scalar(route, "destination")) // a default route needs none
-		gateway, _ := netip.ParseAddr(scalar(route, "gateway"))                             // a route on the link has none
+		to, _ := netip.ParsePrefix(Scalar(route, "network") + Scalar(route, "destination")) // a default route needs none
+		gateway, _ := netip.ParseAddr(Scalar(route, "gateway"))                             // a route on the link has none
 		ipv6 := to.Addr().Is6() || gateway.Is6()
 		isDefault := to.Bits() <= 0 && ipv6 == d.ip.Is6()
-		reachesGateway := to.IsSingleIP() && slices.ContainsFunc(routes, func(other *yaml.Node) bool { return scalar(other, "gateway") == to.Addr().String() })
+		reachesGateway := to.IsSingleIP() && slices.ContainsFunc(routes, func(other *yaml.Node) bool { return Scalar(other, "gateway") == to.Addr().String() })
 		if !isDefault && !reachesGateway {
 			d.count("routes", ipv6)
 		}
@@ -128,10 +128,10 @@ func (d *linkDetails) countRoutes(routes []*yaml.Node) {
 }
 
 // readLink reads a document, or an entry of machine.network.interfaces.
-func (d *linkDetails) readLink(top place, link *yaml.Node) {
-	d.countRoutes(slices.Concat(findAll(link, "routes"), findAll(link, "vlans", "routes")))
-	isGivenBond := d.given.Bond != nil && d.given.Bond.Name == scalar(link, "name")+scalar(link, "interface")
-	walkEntries(top, link, 0, func(e entry) bool {
+func (d *linkDetails) readLink(top Place, link *yaml.Node) {
+	d.countRoutes(slices.Concat(FindAll(link, "routes"), FindAll(link, "vlans", "routes")))
+	isGivenBond := d.given.Bond != nil && d.given.Bond.Name == Scalar(link, "name")+Scalar(link, "interface")
+	WalkEntries(top, link, 0, func(e Entry) bool {
 		if key := nameLinkSetting(e); key != "" {
 			d.add(linkTrait+"the link setting "+key, isGivenBond && isBondOption(key))
 		}
@@ -140,17 +140,17 @@ func (d *linkDetails) readLink(top place, link *yaml.Node) {
 }
 
 // nameLinkSetting returns "" for a value that is no trait. A key that Talos does not define may be secret (I9).
-func nameLinkSetting(e entry) string {
-	isUnset := len(e.node.Content) == 0 && slices.Contains([]string{"", "0", "false", "null"}, e.node.Value)
-	if e.isKey || isUnset {
+func nameLinkSetting(e Entry) string {
+	isUnset := len(e.Node.Content) == 0 && slices.Contains([]string{"", "0", "false", "null"}, e.Node.Value)
+	if e.IsKey || isUnset {
 		return ""
 	}
-	path := slices.DeleteFunc(slices.Clone(e.path), func(key string) bool { return slices.Contains(linkSections, key) })
+	path := slices.DeleteFunc(slices.Clone(e.Path), func(key string) bool { return slices.Contains(linkSections, key) })
 	key := strings.Join(path, ".")
 	if key == "" || key == "addresses" || key == "routes" || slices.Contains(basicLinkKeys, path[0]) || slices.Contains(basicLinkKeys, key) {
 		return ""
 	}
-	if slices.ContainsFunc(path, func(name string) bool { return !isField(place{e.kind, []string{name}}) }) {
+	if slices.ContainsFunc(path, func(name string) bool { return !IsField(Place{e.Kind, []string{name}}) }) {
 		return ""
 	}
 	return key

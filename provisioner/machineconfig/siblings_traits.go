@@ -28,26 +28,26 @@ type traits struct {
 const linkTrait = " "
 
 // ownPlaces have several forms with one meaning, and other checks for what they need.
-var ownPlaces = slices.Concat(ownNetwork, mainKeys("debug", "persist", "machine.network.nameservers", "machine.time"),
-	mainKeys("machine.install.disk", "machine.install.diskSelector", "machine.install.image", "machine.install.wipe", "machine.install.grubUseUKICmdline"),
-	wholeKinds(unattendedKind, "TimeSyncConfig"), []place{at("ResolverConfig", "nameservers")})
+var ownPlaces = slices.Concat(OwnNetwork, MainKeys("debug", "persist", "machine.network.nameservers", "machine.time"),
+	MainKeys("machine.install.disk", "machine.install.diskSelector", "machine.install.image", "machine.install.wipe", "machine.install.grubUseUKICmdline"),
+	WholeKinds(UnattendedKind, "TimeSyncConfig"), []Place{At("ResolverConfig", "nameservers")})
 
-func (c Config) traits(n inventory.Node, parts []part, documents []document) traits {
+func (c Config) traits(n inventory.Node, parts []Part, documents []Document) traits {
 	if len(parts) == 0 {
 		return traits{}
 	}
 	// A key that a user chooses, and the name of a document, may be secret (I9).
 	hidden := func(name string) bool {
-		return slices.ContainsFunc(parts, func(p part) bool { return p.protected && bytes.Contains(p.data, []byte(name)) }) ||
-			c.of().recipe.withoutSecretData(name) != name
+		return slices.ContainsFunc(parts, func(p Part) bool { return p.Protected && bytes.Contains(p.Data, []byte(name)) }) ||
+			c.Of().Recipe.withoutSecretData(name) != name
 	}
 	details := c.describeLinks(n, documents)
-	all := slices.Concat(c.of().facts.links.traits(n), c.sourceTraits(n), details.has)
-	walkKeys(documents, hidden, func(trait string, _ edit) { all = append(all, trait) })
+	all := slices.Concat(c.Of().Facts.Links.traits(n), c.sourceTraits(n), details.has)
+	walkKeys(documents, hidden, func(trait string, _ Edit) { all = append(all, trait) })
 	settled := append(deletedBy(parts), details.settled...)
 	for _, d := range documents {
-		if name := d.id().name; name != "" && !hidden(name) { // it may be the document whose name another node hides
-			settled = append(settled, keyName(documentID{d.kind, hiddenName}, nil))
+		if name := d.ID().Name; name != "" && !hidden(name) { // it may be the document whose name another node hides
+			settled = append(settled, KeyName(DocumentID{d.Kind, HiddenName}, nil))
 		}
 	}
 	t := traits{role: c.MachineType(), has: joinTraits(all), settled: joinTraits(settled)}
@@ -75,28 +75,28 @@ func countEntries(trait string, entries int) []string {
 }
 
 // walkKeys visits the traits outside of ownPlaces, each with the edit that would set it.
-func walkKeys(documents []document, hidden func(name string) bool, visit func(trait string, e edit)) {
-	var walk func(id documentID, e edit)
-	walk = func(id documentID, e edit) {
-		p, value := e.place, e.value
-		if within(ownPlaces, p) || len(p.path) > 0 && !isField(p) && hidden(p.last()) {
+func walkKeys(documents []Document, hidden func(name string) bool, visit func(trait string, e Edit)) {
+	var walk func(id DocumentID, e Edit)
+	walk = func(id DocumentID, e Edit) {
+		p, value := e.Place, e.Value
+		if Within(ownPlaces, p) || len(p.Path) > 0 && !IsField(p) && hidden(p.Last()) {
 			return
 		}
-		if value.Kind != yaml.MappingNode || len(p.path) == 0 && p.kind != mainKind || len(value.Content) == 0 && len(p.path) > 2 {
-			for _, trait := range listKeyTraits(keyName(id, p.path), value) {
+		if value.Kind != yaml.MappingNode || len(p.Path) == 0 && p.Kind != MainKind || len(value.Content) == 0 && len(p.Path) > 2 {
+			for _, trait := range listKeyTraits(KeyName(id, p.Path), value) {
 				visit(trait, e)
 			}
 		}
 		for i := 0; value.Kind == yaml.MappingNode && i+1 < len(value.Content); i += 2 {
-			walk(id, edit{place: p.below(value.Content[i].Value), document: e.document, value: value.Content[i+1]})
+			walk(id, Edit{Place: p.Below(value.Content[i].Value), Document: e.Document, Value: value.Content[i+1]})
 		}
 	}
 	for _, d := range documents {
-		id := d.id()
-		if id.name != "" && hidden(id.name) {
-			id.name = hiddenName
+		id := d.ID()
+		if id.Name != "" && hidden(id.Name) {
+			id.Name = HiddenName
 		}
-		walk(id, edit{place: place{kind: d.kind}, document: d.root, value: d.root})
+		walk(id, Edit{Place: Place{Kind: d.Kind}, Document: d.Root, Value: d.Root})
 	}
 }
 
@@ -105,16 +105,16 @@ func listKeyTraits(key string, value *yaml.Node) []string {
 	if value.Kind == yaml.SequenceNode && len(value.Content) == 0 {
 		return nil
 	}
-	return countEntries(key, len(items(value)))
+	return countEntries(key, len(Items(value)))
 }
 
 // listKeysForWorkers returns what patches have added to a control plane, and is not only for that role.
-func (c Config) listKeysForWorkers(documents []document, hidden func(name string) bool) (keys []string) {
-	base, _ := documentsOf(c.of().recipe.parts[0].data) // Parse has accepted them
+func (c Config) listKeysForWorkers(documents []Document, hidden func(name string) bool) (keys []string) {
+	base, _ := DocumentsOf(c.Of().Recipe.Parts[0].Data) // Parse has accepted them
 	unpatched := map[string]bool{}
-	walkKeys(base, hidden, func(trait string, _ edit) { unpatched[trait] = true })
-	walkKeys(documents, hidden, func(trait string, e edit) {
-		if !unpatched[trait] && !e.isForControlPlanes() {
+	walkKeys(base, hidden, func(trait string, _ Edit) { unpatched[trait] = true })
+	walkKeys(documents, hidden, func(trait string, e Edit) {
+		if !unpatched[trait] && !e.IsForControlPlanes() {
 			keys = append(keys, trait)
 		}
 	})
@@ -132,9 +132,9 @@ func (c Config) sourceTraits(n inventory.Node) (all []string) {
 	if c.Hostname() != "" {
 		all = append(all, linkTrait+hostnameTrait)
 	}
-	if ip, _ := netip.ParseAddr(n.IP); len(c.of().facts.links.with(ip)) > 0 {
+	if ip, _ := netip.ParseAddr(n.IP); len(c.Of().Facts.Links.With(ip)) > 0 {
 		all = append(all, linkTrait+staticTrait)
-	} else if (RunningNode{n, c}).usesDHCP() {
+	} else if c.UsesDHCP(n) {
 		all = append(all, linkTrait+dhcpTrait)
 	}
 	return all
@@ -142,14 +142,14 @@ func (c Config) sourceTraits(n inventory.Node) (all []string) {
 
 // isForOneRole is false for links and drivers, which the roles of even a new cluster are expected to share.
 func isForOneRole(trait string) bool {
-	return !strings.HasPrefix(trait, linkTrait) && !slices.ContainsFunc(driverPlaces, func(p place) bool { return strings.HasPrefix(trait, keyName(documentID{kind: p.kind}, p.path)) })
+	return !strings.HasPrefix(trait, linkTrait) && !slices.ContainsFunc(DriverPlaces, func(p Place) bool { return strings.HasPrefix(trait, KeyName(DocumentID{Kind: p.Kind}, p.Path)) })
 }
 
-func deletedBy(parts []part) (keys []string) {
+func deletedBy(parts []Part) (keys []string) {
 	for _, p := range parts {
-		if bytes.Contains(p.data, []byte("$patch")) {
-			for _, w := range newIngredient(p, public).index().wholes {
-				keys = append(keys, keyName(documentID{w.kind, w.name}, w.path))
+		if bytes.Contains(p.Data, []byte("$patch")) {
+			for _, w := range newIngredient(p, Public).Index().wholes {
+				keys = append(keys, KeyName(DocumentID{w.Kind, w.name}, w.Path))
 			}
 		}
 	}

@@ -25,10 +25,10 @@ type Source struct {
 	trace    *trace    // set when many nodes are checked
 	inputs   *inputs   // set when the files are kept for Config.BootedFrom
 	base     Config    // set while the patches for this config are read
-	fence    *fence    // set for an untrusted commit
+	Fence    *Fence    // set for an untrusted commit
 	data     *nodeData // set while the files of a node are read
 	given    *[]Patch  // set if they take the place of the node's patches
-	filled   *[]part   // the templates among those files
+	filled   *[]Part   // the templates among those files
 }
 
 // Render returns the config of a node, ready to be sent. It is the config from Read with the inventory's version of
@@ -68,7 +68,7 @@ func (s Source) Fingerprint(n inventory.Node) (string, error) {
 		return n.MachineConfig, nil
 	}
 	s.static = true
-	c, _, err := s.read(n)
+	c, _, err := s.ReadParts(n)
 	text := c.Digest()
 	for _, r := range n.Patches() {
 		if secret.IsCommand(r.Written) {
@@ -78,20 +78,20 @@ func (s Source) Fingerprint(n inventory.Node) (string, error) {
 	return text, err
 }
 
-// read returns the config with its files. A node without a config has none.
-func (s Source) read(n inventory.Node) (c Config, parts []part, err error) {
+// ReadParts returns the config with its files. A node without a config has none.
+func (s Source) ReadParts(n inventory.Node) (c Config, parts []Part, err error) {
 	var patches []patch
-	var first part
+	var first Part
 	if !n.GeneratesConfig() && n.MachineConfig == "" {
 		return Config{}, nil, nil
 	}
-	s.filled = new([]part)
+	s.filled = new([]Part)
 	defer func() { err = s.withoutSecretData(err) }()
 	data, err := s.readData(n)
 	switch s.data = &data; {
 	case err != nil:
 	case n.GeneratesConfig():
-		first = part{field: "secretsBundle", file: inventoryPart}
+		first = Part{field: "secretsBundle", File: InventoryPart}
 		c, patches, err = s.generate(n)
 	default:
 		c, first, err = s.readWhole(n)
@@ -115,34 +115,34 @@ func (s Source) read(n inventory.Node) (c Config, parts []part, err error) {
 	if err != nil {
 		return Config{}, nil, err
 	}
-	parts = append(make([]part, 0, 1+len(patches)), first)
+	parts = append(make([]Part, 0, 1+len(patches)), first)
 	for _, p := range patches {
-		parts = append(parts, p.part)
+		parts = append(parts, p.Part)
 	}
 	c = c.madeOf(s, parts)
-	c.text.inventory, c.text.fence = s.Inventory, s.fence
+	c.text.inventory, c.text.fence = s.Inventory, s.Fence
 	return c, parts, nil
 }
 
 // readWhole reads the config that machineConfig names.
-func (s Source) readWhole(n inventory.Node) (Config, part, error) {
+func (s Source) readWhole(n inventory.Node) (Config, Part, error) {
 	r := referenceOf(n, "machineConfig", n.MachineConfig)
 	l, err := s.Locate(n, r)
 	if err != nil {
-		return Config{}, part{}, err
+		return Config{}, Part{}, err
 	}
 	p, err := s.content(n, "machineConfig", l)
 	if err != nil {
 		return Config{}, p, moveInto(s.fromInventory(r, l), err)
 	}
-	c, err := Parse(p.data)
+	c, err := Parse(p.Data)
 	if err == nil {
 		return c, p, nil
 	}
 	if char := p.invisible(); char != nil {
 		err = hinted{atLine{char.Line, char.Message}, char.Hint}
 	}
-	if err = p.syntaxProblem(n, inventory.RuleConfigSyntax, err); p.refill == nil { // a rendered template has other lines
+	if err = p.syntaxProblem(n, inventory.RuleConfigSyntax, err); p.Refill == nil { // a rendered template has other lines
 		err = moveInto(s.fromInventory(r, l), err)
 	}
 	return Config{}, p, err
@@ -166,30 +166,30 @@ func (s Source) Path(n inventory.Node, field, written string) (string, error) {
 }
 
 // content returns the text at a location for a node. A template is filled in.
-func (s Source) content(n inventory.Node, field string, l Location) (part, error) {
+func (s Source) content(n inventory.Node, field string, l Location) (Part, error) {
 	p, err := s.load(n, field, l)
-	if err != nil || !l.isTemplate(p.data) {
+	if err != nil || !l.isTemplate(p.Data) {
 		return p, err
 	}
 	return s.fillTemplate(n, p)
 }
 
-func (s Source) fillTemplate(n inventory.Node, p part) (_ part, err error) {
+func (s Source) fillTemplate(n inventory.Node, p Part) (_ Part, err error) {
 	if err := checkTemplate(p, *s.data); err != nil {
 		return p, err
 	}
 	s.inputs.noteTemplate()
-	file, text := p.file, p.data
-	p.refill = func(d nodeData) ([]byte, error) { return s.trace.fill(file, text, forTemplate(n, text), d, s.base) }
-	switch p.data, err = s.data.fill(p.refill); {
+	file, text := p.File, p.Data
+	p.Refill = func(d nodeData) ([]byte, error) { return s.trace.fill(file, text, forTemplate(n, text), d, s.base) }
+	switch p.Data, err = s.data.fill(p.Refill); {
 	case errors.Is(err, secret.ErrUnavailable):
-		return p, problem(n, p.field, inventory.RuleConfigSecret, "", "%s needs the values of dataFiles: %w", p.file, err)
+		return p, problem(n, p.field, inventory.RuleConfigSecret, "", "%s needs the values of dataFiles: %w", p.File, err)
 	case err != nil:
 		return p, p.syntaxProblem(n, inventory.RuleConfigTemplate, err)
 	case s.filled != nil:
 		*s.filled = append(*s.filled, p)
 	}
-	rendered, err := input.Config.Decode(p.file, p.data)
+	rendered, err := input.Config.Decode(p.File, p.Data)
 	if err != nil {
 		return p, inputProblem(n, p.field, err)
 	}
@@ -198,7 +198,7 @@ func (s Source) fillTemplate(n inventory.Node, p part) (_ part, err error) {
 
 // checkText is the first parser of each text, and so checks the limits too.
 func checkText(n inventory.Node, field string, text input.Text) error {
-	p := part{field: field, file: text.Name, data: text.Data}
+	p := Part{field: field, File: text.Name, Data: text.Data}
 	if _, err := withinLimits(n, p); err != nil {
 		return err
 	}

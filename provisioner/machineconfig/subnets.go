@@ -13,11 +13,11 @@ import (
 )
 
 // subnets are the subnets of pods and services. A config without them has the defaults of Talos.
-type subnets struct{ pods, services []string }
+type subnets struct{ Pods, Services []string }
 
 func (s *subnets) read(network *yaml.Node) {
-	for key, target := range map[string]*[]string{"podSubnets": &s.pods, "serviceSubnets": &s.services} {
-		if list := find(network, key); list != nil && len(list.Content) > 0 {
+	for key, target := range map[string]*[]string{"podSubnets": &s.Pods, "serviceSubnets": &s.Services} {
+		if list := Find(network, key); list != nil && len(list.Content) > 0 {
 			*target = nil
 			for _, item := range list.Content {
 				*target = append(*target, item.Value)
@@ -35,14 +35,14 @@ func (s Source) Subnets(n inventory.Node) (pods, services string, err error) {
 	}
 	s.data = &data
 	patches, err := s.patches(n)
-	found := subnets{pods: []string{""}, services: []string{""}}
+	found := subnets{Pods: []string{""}, Services: []string{""}}
 	for _, p := range patches {
-		for d := range input.Documents(p.data) { // the patch was loaded
+		for d := range input.Documents(p.Data) { // the patch was loaded
 			found.read(d.Root)
-			found.read(find(find(d.Root, "cluster"), "network"))
+			found.read(Find(Find(d.Root, "cluster"), "network"))
 		}
 	}
-	return found.pods[0], found.services[0], err
+	return found.Pods[0], found.Services[0], err
 }
 
 // SubnetPatch returns the patch that gives configs of a version contract the cluster's subnets.
@@ -70,7 +70,7 @@ func (s subnets) around(address string) string {
 		name     string
 		given    []string
 		standard string
-	}{{"pod", s.pods, constants.DefaultIPv4PodCIDR}, {"service", s.services, constants.DefaultIPv4ServiceCIDR}} {
+	}{{"pod", s.Pods, constants.DefaultIPv4PodCIDR}, {"service", s.Services, constants.DefaultIPv4ServiceCIDR}} {
 		given := kind.given
 		if len(given) == 0 {
 			given = []string{kind.standard}
@@ -89,7 +89,7 @@ func (s subnets) around(address string) string {
 // does not use it (the diagnostic "address-overlap" of Talos). After the installation, nobody could
 // reach the node.
 func (c Config) Overlap(n inventory.Node) string {
-	subnet := c.of().facts.subnets.around(n.IP)
+	subnet := c.Of().Facts.Subnets.around(n.IP)
 	if subnet == "" {
 		return ""
 	}

@@ -18,37 +18,37 @@ import (
 	"github.com/talos-provision/provision/inventory"
 )
 
-// metal tells Talos to validate a config for a machine, which may never be installed.
-type metal struct{ installs bool }
+// Metal tells Talos to validate a config for a machine, which may never be installed.
+type Metal struct{ installs bool }
 
 // String returns the name of the mode in Talos.
-func (metal) String() string { return "metal" }
+func (Metal) String() string { return "metal" }
 
 // RequiresInstall means that the config must name a disk.
-func (m metal) RequiresInstall() bool { return m.installs }
+func (m Metal) RequiresInstall() bool { return m.installs }
 
 // InContainer is true for clusters in Docker.
-func (metal) InContainer() bool { return false }
+func (Metal) InContainer() bool { return false }
 
-// withoutVersions keeps the library from comparing the images of Kubernetes with its own version of Talos, which need not
+// WithoutVersions keeps the library from comparing the images of Kubernetes with its own version of Talos, which need not
 // be the node's (compatibility/kubernetes_image.go). checker.imageVersions checks them instead.
-var withoutVersions = validation.WithLocal()
+var WithoutVersions = validation.WithLocal()
 
-// part is one of the files of a config, after its template was filled in.
-type part struct {
-	field, file string
+// Part is one of the files of a config, after its template was filled in.
+type Part struct {
+	field, File string
 	relative    string // the path of a patch from the inventory, if it is a file of the repository
-	data        []byte
-	protected   bool // it was decrypted, a command has printed it, or git ignores it
+	Data        []byte
+	Protected   bool // it was decrypted, a command has printed it, or git ignores it
 	untrusted   bool // an unmerged commit has added or changed it
-	// refill fills in a template again with other data. It is nil for other files.
-	refill func(nodeData) ([]byte, error)
+	// Refill fills in a template again with other data. It is nil for other files.
+	Refill func(nodeData) ([]byte, error)
 }
 
 // verdict reports why a config must not be sent, and what to warn of. An unfilled reference comes
 // alone, because Talos' words about its text would lead elsewhere.
-func (c Config) verdict(n inventory.Node, parts []part, told inventory.Findings) (findings inventory.Findings) {
-	defer func() { findings = c.of().recipe.hideSecretData(findings...) }()
+func (c Config) verdict(n inventory.Node, parts []Part, told inventory.Findings) (findings inventory.Findings) {
+	defer func() { findings = c.Of().Recipe.hideSecretData(findings...) }()
 	unfilled := c.unfilled(n, parts)
 	if unfilled.HasErrors() {
 		return unfilled
@@ -64,13 +64,13 @@ func (c Config) verdict(n inventory.Node, parts []part, told inventory.Findings)
 // node would only report it after its disk was wiped. The library validates like its own version.
 // knownTo and remarks describe where the node's version differs. Errors that our own rules have
 // reported are not repeated.
-func (c Config) byTalos(n inventory.Node, parts []part, told inventory.Findings) (_ inventory.Findings, rewritten []string) {
+func (c Config) byTalos(n inventory.Node, parts []Part, told inventory.Findings) (_ inventory.Findings, rewritten []string) {
 	provider, errs, warnings := c.askTalos(n)
 	if len(errs)+len(warnings) == 0 {
 		return nil, nil
 	}
 	j := judge{checker: checker{Config: c, node: n}, provider: provider, parts: parts, told: told, secret: valuesIn(c.Data())}
-	j.version, j.versionKnown = parseVersion(n.TalosVersion)
+	j.version, j.versionKnown = ParseVersion(n.TalosVersion)
 	var explained []string
 	if len(errs) > 0 {
 		explained = j.tellConflicts()
@@ -94,9 +94,9 @@ func (c Config) askTalos(n inventory.Node) (provider config.Provider, errs []err
 	}
 	provider, err := configloader.NewFromBytes(data)
 	if err != nil {
-		return nil, []error{redacted(err, cmp.Or(c.of().recipe, &recipe{}).parts...)}, nil
+		return nil, []error{Redacted(err, cmp.Or(c.Of().Recipe, &recipe{}).Parts...)}, nil
 	}
-	warnings, err = provider.ValidateAsClient(metal{installs: installable(n)}, withoutVersions)
+	warnings, err = provider.ValidateAsClient(Metal{installs: Installable(n)}, WithoutVersions)
 	return provider, eachOf(err), warnings
 }
 
@@ -104,7 +104,7 @@ func (c Config) askTalos(n inventory.Node) (provider config.Provider, errs []err
 type judge struct {
 	checker
 	provider config.Provider // nil if the config cannot be loaded
-	parts    []part
+	parts    []Part
 	told     inventory.Findings
 	secret   values
 	// rewritten are the patches whose replacement was shown. Their other errors follow from the conflict.
@@ -124,13 +124,13 @@ func (j *judge) tell(severity inventory.Severity, message string) {
 		return
 	}
 	o, place := j.place(cmp.Or(r.path, pathInMessage.FindString(message)), message, severity)
-	if severity == inventory.Error && slices.Contains(j.rewritten, o.file) {
+	if severity == inventory.Error && slices.Contains(j.rewritten, o.File) {
 		return
 	}
 	if line := lineInMessage.FindStringSubmatch(message); line != nil {
 		message = lineInMessage.ReplaceAllString(message, "")
 		if len(j.parts) == 1 { // otherwise the line belongs to the patched config
-			place = j.parts[0].file + ":" + line[1] + ": "
+			place = j.parts[0].File + ":" + line[1] + ": "
 		}
 	}
 	verb := "is rejected by Talos"
@@ -158,28 +158,28 @@ func (j *judge) says(r remark) bool {
 
 // place returns where the subject of a message was written, and the words for that. Without a path, the message may
 // quote a key or a value. That is hidden later, so the words name its key. A valid config is not replayed for a warning.
-func (j *judge) place(path, message string, severity inventory.Severity) (o origin, where string) {
+func (j *judge) place(path, message string, severity inventory.Severity) (o Origin, where string) {
 	parts := j.parts
 	if severity == inventory.Error {
 		if p, found := j.culprit(message); found {
-			parts, o = []part{p}, p.subjectOf(j.documentOf(message)+message)
+			parts, o = []Part{p}, p.subjectOf(j.documentOf(message)+message)
 		}
 	} else if document, found := j.findWarnedDocument(message); found {
 		return document, document.where()
 	}
 	text, _ := strconv.Unquote(inQuotes.FindString(message))
-	if named, found := originOf(parts, at(mainKind, path).isKeyOf); found {
+	if named, found := originOf(parts, At(MainKind, path).isKeyOf); found {
 		return named, named.where()
-	} else if quoted, found := originOf(parts, func(e entry) bool { return e.node.Value == text }); found && text != "" && o.file == "" {
+	} else if quoted, found := originOf(parts, func(e Entry) bool { return e.Node.Value == text }); found && text != "" && o.File == "" {
 		o = quoted
 	}
 	switch {
-	case o.file == "":
-		return origin{part: parts[0]}, parts[0].file + ": "
-	case len(o.path) == 0 || slices.Contains(header, o.path[0]) || o.protected && !isField(o.place):
+	case o.File == "":
+		return Origin{Part: parts[0]}, parts[0].File + ": "
+	case len(o.Path) == 0 || slices.Contains(Header, o.Path[0]) || o.Protected && !IsField(o.Place):
 		return o, o.where()
 	}
-	return o, fmt.Sprintf("%s%s: ", o.where(), o.place)
+	return o, fmt.Sprintf("%s%s: ", o.where(), o.Place)
 }
 
 // eachOf splits a combined error. Documents and whole configs combine their errors differently.
@@ -208,33 +208,33 @@ func eachOf(err error) []error {
 // knownTo returns the documents that the library can validate for the node, each at its own line.
 // It also returns errors about the others.
 func (c Config) knownTo(n inventory.Node) (data []byte, errs []error) {
-	v, versioned := parseVersion(n.TalosVersion)
-	newer := !versioned || !v.less(version{1, newestKnown + 1, 0})
+	v, versioned := ParseVersion(n.TalosVersion)
+	newer := !versioned || !v.Less(Version{1, NewestKnown + 1, 0})
 	plain := true
 	for _, kind := range c.Kinds() {
-		known := isKnown(kind)
+		known := IsKnown(kind)
 		plain = plain && known
-		if versioned && (!known && !newer || v.less(version{1, kindSince[kind], 0})) {
+		if versioned && (!known && !newer || v.Less(Version{1, kindSince[kind], 0})) {
 			errs = append(errs, fmt.Errorf("it has a document of the kind %s, which Talos %s does not support", strings.Trim(strconv.Quote(kind), `"`), n.TalosVersion))
 		}
 	}
 	if len(errs) > 0 || plain && !newer {
 		return c.Data(), errs
 	}
-	documents, err := documentsOf(c.Data())
+	documents, err := DocumentsOf(c.Data())
 	if err != nil {
 		return nil, []error{err}
 	}
 	var out bytes.Buffer
 	for _, d := range documents {
-		if !isKnown(d.kind) || newer && d.kind != mainKind && !loads(d.content) {
+		if !IsKnown(d.Kind) || newer && d.Kind != MainKind && !loads(d.Content) {
 			continue // a newer Talos may have more keys in a known kind
 		}
 		out.WriteString(strings.Repeat("\n", max(0, d.before-1-bytes.Count(out.Bytes(), []byte("\n")))))
 		if d.before > 0 {
 			out.WriteString("---\n")
 		}
-		out.Write(d.content)
+		out.Write(d.Content)
 	}
 	return out.Bytes(), nil
 }
@@ -244,9 +244,9 @@ func loads(document []byte) bool {
 	return err == nil
 }
 
-// isKnown asks the library for a kind, because there is no list of them.
-func isKnown(kind string) bool {
-	if kind == mainKind {
+// IsKnown asks the library for a kind, because there is no list of them.
+func IsKnown(kind string) bool {
+	if kind == MainKind {
 		return true
 	}
 	if _, known := knownKinds.Load(kind); known {

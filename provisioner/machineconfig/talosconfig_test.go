@@ -10,6 +10,7 @@ import (
 	"github.com/siderolabs/crypto/x509"
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -47,12 +48,12 @@ func TestTheTalosconfigsContextOfTheClusterIsChecked(t *testing.T) {
 		{"depot", inventory.RuleConfigClient, []string{"warning", "expires soon", "talosctl config new", "--context depot"}},
 		{"elsewhere", inventory.RuleConfigPKI, []string{"different cluster", "depot, harbour"}},
 	} {
-		s := newSite(t, map[string]string{
-			"nodes/_defaults.yaml":             "talosVersion: v1.13.9\nschematicID: " + vanilla + "\nmachineConfig: ../c.yaml\ntalosconfig: ../talosconfig\n",
+		s := configtest.NewSite(t, map[string]string{
+			"nodes/_defaults.yaml":             "talosVersion: v1.13.9\nschematicID: " + configtest.Vanilla + "\nmachineConfig: ../c.yaml\ntalosconfig: ../talosconfig\n",
 			"nodes/" + tt.cluster + "/n1.yaml": "", "talosconfig": string(data),
-			"c.yaml": strings.Replace(rack(disk+metalImage), authority, authorities[tt.cluster], 1),
+			"c.yaml": strings.Replace(rack(disk+metalImage), configtest.Authority, authorities[tt.cluster], 1),
 		})
-		findings := s.check(t)
+		findings := s.Check(t)
 		at := func(rule inventory.Rule) bool {
 			for _, f := range findings {
 				if f.Rule == rule {
@@ -64,6 +65,6 @@ func TestTheTalosconfigsContextOfTheClusterIsChecked(t *testing.T) {
 		if tt.rule == "" && len(findings) > 0 || tt.rule != "" && !at(tt.rule) {
 			t.Errorf("%s: findings\n%s", tt.cluster, findings)
 		}
-		contains(t, findings.String(), tt.want...)
+		configtest.Contains(t, findings.String(), tt.want...)
 	}
 }

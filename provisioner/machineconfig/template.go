@@ -22,7 +22,7 @@ import (
 // .labels.role) and the Go names (.TalosVersion). Unset values are missing, so that their use is an
 // error. Otherwise Talos would accept a config with a gap. The account of the BMC is left out.
 func valuesOf(n inventory.Node, d nodeData) map[string]any {
-	values := map[string]any{"labels": labels(n), "Labels": labels(n), "id": n.ID(), "ID": n.ID()}
+	values := map[string]any{"labels": Labels(n), "Labels": Labels(n), "id": n.ID(), "ID": n.ID()}
 	node := reflect.ValueOf(n)
 	for i := range node.NumField() {
 		field := node.Type().Field(i)
@@ -37,13 +37,13 @@ func valuesOf(n inventory.Node, d nodeData) map[string]any {
 		}
 	}
 	values["data"] = d.merged(func(dataSource) bool { return true })
-	derive(values, n)
+	addDerivedValues(values, n)
 	addTopfValues(values, n, d)
 	return values
 }
 
-// derive adds values that a machine config needs in another form.
-func derive(values map[string]any, n inventory.Node) {
+// addDerivedValues adds values that a machine config needs in another form.
+func addDerivedValues(values map[string]any, n inventory.Node) {
 	if bits, ok := inventory.MaskBits(n.Netmask); ok && n.IP != "" {
 		values["cidr"] = fmt.Sprintf("%s/%d", n.IP, bits)
 	}
@@ -60,7 +60,7 @@ func derive(values map[string]any, n inventory.Node) {
 	}
 }
 
-func labels(n inventory.Node) map[string]string {
+func Labels(n inventory.Node) map[string]string {
 	if n.Labels == nil {
 		return map[string]string{}
 	}

@@ -186,7 +186,7 @@ func asText(data []byte, err error) (string, error) { return string(data), err }
 func toYAML(value any) (string, error) {
 	var text bytes.Buffer
 	encoder := yaml.NewEncoder(&text)
-	encoder.SetIndent(len(indentation))
+	encoder.SetIndent(len(Indentation))
 	err := errors.Join(encoder.Encode(value), encoder.Close())
 	return strings.TrimSuffix(text.String(), "\n"), err
 }

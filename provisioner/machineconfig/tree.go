@@ -11,35 +11,35 @@ import (
 	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
-// tree is a config as documents whose values can be compared and exchanged.
-type tree []document
+// Tree is a config as documents whose values can be compared and exchanged.
+type Tree []Document
 
-// documentID tells the documents of a config apart.
-type documentID struct{ kind, name string }
+// DocumentID tells the documents of a config apart.
+type DocumentID struct{ Kind, Name string }
 
-func (d document) id() documentID {
-	if d.kind == mainKind {
-		return documentID{kind: mainKind}
+func (d Document) ID() DocumentID {
+	if d.Kind == MainKind {
+		return DocumentID{Kind: MainKind}
 	}
-	return documentID{d.kind, scalar(d.root, "name")}
+	return DocumentID{d.Kind, Scalar(d.Root, "name")}
 }
 
-func (t tree) index(id documentID) int {
-	return slices.IndexFunc(t, func(d document) bool { return d.id() == id })
+func (t Tree) Index(id DocumentID) int {
+	return slices.IndexFunc(t, func(d Document) bool { return d.ID() == id })
 }
 
-// root returns the mapping of a document, or nil if there is none.
-func (t tree) root(id documentID) *yaml.Node {
-	if i := t.index(id); i >= 0 {
-		return t[i].root
+// Root returns the mapping of a document, or nil if there is none.
+func (t Tree) Root(id DocumentID) *yaml.Node {
+	if i := t.Index(id); i >= 0 {
+		return t[i].Root
 	}
 	return nil
 }
 
-// normalized returns a document as Talos writes it: without comments and aliases, and with each value in
+// Normalized returns a document as Talos writes it: without comments and aliases, and with each value in
 // one spelling. ok is false if the library does not know all of it.
-func (d document) normalized() (_ document, ok bool) {
-	data, known := effective.Normalize(d.content)
+func (d Document) Normalized() (_ Document, ok bool) {
+	data, known := effective.Normalize(d.Content)
 	if !known {
 		return d, false
 	}
@@ -47,30 +47,30 @@ func (d document) normalized() (_ document, ok bool) {
 	if err != nil || root == nil {
 		return d, false
 	}
-	return document{kind: d.kind, content: data, root: root}, true
+	return Document{Kind: d.Kind, Content: data, Root: root}, true
 }
 
-// set changes the value at a path of a document. A nil value removes it, and the mappings that are
+// Set changes the value at a path of a document. A nil value removes it, and the mappings that are
 // empty without it. The document is normalized first, because an alias would spread the change.
-func (t tree) set(id documentID, path []string, value *yaml.Node) {
-	i := t.index(id)
+func (t Tree) Set(id DocumentID, path []string, value *yaml.Node) {
+	i := t.Index(id)
 	if i < 0 {
 		return
 	}
-	if t[i].content != nil {
-		t[i], _ = t[i].normalized()
+	if t[i].Content != nil {
+		t[i], _ = t[i].Normalized()
 	}
-	setValue(t[i].root, path, value)
-	t[i].content = nil
+	SetValue(t[i].Root, path, value)
+	t[i].Content = nil
 }
 
-func setValue(mapping *yaml.Node, path []string, value *yaml.Node) {
+func SetValue(mapping *yaml.Node, path []string, value *yaml.Node) {
 	if len(path) > 1 {
-		child := find(mapping, path[0])
+		child := Find(mapping, path[0])
 		if child == nil || child.Kind != yaml.MappingNode {
 			child = &yaml.Node{Kind: yaml.MappingNode}
 		}
-		if setValue(child, path[1:], value); len(child.Content) == 0 {
+		if SetValue(child, path[1:], value); len(child.Content) == 0 {
 			child = nil
 		}
 		value = child
@@ -84,32 +84,32 @@ func setValue(mapping *yaml.Node, path []string, value *yaml.Node) {
 		}
 	}
 	if value != nil {
-		mapping.Content = append(mapping.Content, textNode(path[0]), value)
+		mapping.Content = append(mapping.Content, TextNode(path[0]), value)
 	}
 }
 
-func textNode(text string) *yaml.Node {
+func TextNode(text string) *yaml.Node {
 	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: text}
 }
 
-// config returns the tree as a config. Documents that were not changed keep their text.
-func (t tree) config() (Config, error) {
+// Config returns the tree as a config. Documents that were not changed keep their text.
+func (t Tree) Config() (Config, error) {
 	documents := slices.Clone(t)
 	for i, d := range documents {
-		if d.content != nil {
+		if d.Content != nil {
 			continue
 		}
 		var err error
-		if documents[i].content, err = yaml.Marshal(d.root); err != nil {
-			return Config{}, redacted(err)
+		if documents[i].Content, err = yaml.Marshal(d.Root); err != nil {
+			return Config{}, Redacted(err)
 		}
 	}
 	return Parse(join(documents))
 }
 
-// canonical returns the same text for values that differ only in layout, comments and the order of
+// Canonical returns the same text for values that differ only in layout, comments and the order of
 // their keys. It is empty for a value without content.
-func canonical(node *yaml.Node) string {
+func Canonical(node *yaml.Node) string {
 	var text bytes.Buffer
 	switch {
 	case node == nil, node.ShortTag() == "!!null":
@@ -120,18 +120,18 @@ func canonical(node *yaml.Node) string {
 		return strconv.Quote(node.Value)
 	case node.Kind == yaml.SequenceNode:
 		for _, item := range node.Content {
-			text.WriteString("[" + canonical(item) + "]")
+			text.WriteString("[" + Canonical(item) + "]")
 		}
 	default:
-		for _, key := range keysOf(node) {
-			text.WriteString("{" + strconv.Quote(key) + canonical(find(node, key)) + "}")
+		for _, key := range KeysOf(node) {
+			text.WriteString("{" + strconv.Quote(key) + Canonical(Find(node, key)) + "}")
 		}
 	}
 	return text.String()
 }
 
-// keysOf returns the keys of some mappings, sorted and each once.
-func keysOf(mappings ...*yaml.Node) []string {
+// KeysOf returns the keys of some mappings, sorted and each once.
+func KeysOf(mappings ...*yaml.Node) []string {
 	var keys []string
 	for _, m := range mappings {
 		for i := 0; m != nil && m.Kind == yaml.MappingNode && i+1 < len(m.Content); i += 2 {
@@ -142,17 +142,17 @@ func keysOf(mappings ...*yaml.Node) []string {
 	return slices.Compact(keys)
 }
 
-// place is a key in a kind of document.
-type place struct {
-	kind string
-	path []string
+// Place is a key in a kind of document.
+type Place struct {
+	Kind string
+	Path []string
 }
 
-func at(kind, path string) place {
-	return place{kind, strings.FieldsFunc(path, func(r rune) bool { return r == '.' })}
+func At(kind, path string) Place {
+	return Place{kind, strings.FieldsFunc(path, func(r rune) bool { return r == '.' })}
 }
 
-// contains reports whether another place is this one, or below it.
-func (p place) contains(other place) bool {
-	return p.kind == other.kind && len(p.path) <= len(other.path) && slices.Equal(p.path, other.path[:len(p.path)])
+// Contains reports whether another place is this one, or below it.
+func (p Place) Contains(other Place) bool {
+	return p.Kind == other.Kind && len(p.Path) <= len(other.Path) && slices.Equal(p.Path, other.Path[:len(p.Path)])
 }

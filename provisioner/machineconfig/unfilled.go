@@ -47,20 +47,20 @@ var (
 )
 
 // carriedPlaces hold files, manifests and commands that other programs read.
-var carriedPlaces = []place{
-	at(mainKind, "machine.files.content"), at("EtcFileConfig", "contents"), at("CRICustomizationConfig", "content"),
-	at(mainKind, "cluster.inlineManifests.contents"), at("KubeInlineManifestConfig", "manifest"),
-	at(mainKind, "machine.pods"), at("KubeStaticPodConfig", "pod"),
-	at(mainKind, "machine.udev.rules"), at("UdevRulesConfig", "rules"),
-	at(mainKind, "machine.nodeAnnotations"), at("KubeNodeConfig", "annotations"),
-	at("ExtensionServiceConfig", "configFiles.content"), at("ContainerConfig", "entrypoint"), at("ContainerConfig", "args"),
+var carriedPlaces = []Place{
+	At(MainKind, "machine.files.content"), At("EtcFileConfig", "contents"), At("CRICustomizationConfig", "content"),
+	At(MainKind, "cluster.inlineManifests.contents"), At("KubeInlineManifestConfig", "manifest"),
+	At(MainKind, "machine.pods"), At("KubeStaticPodConfig", "pod"),
+	At(MainKind, "machine.udev.rules"), At("UdevRulesConfig", "rules"),
+	At(MainKind, "machine.nodeAnnotations"), At("KubeNodeConfig", "annotations"),
+	At("ExtensionServiceConfig", "configFiles.content"), At("ContainerConfig", "entrypoint"), At("ContainerConfig", "args"),
 }
 
-var kernelArgsPlace = at(mainKind, "machine.install.extraKernelArgs")
+var kernelArgsPlace = At(MainKind, "machine.install.extraKernelArgs")
 
 // unfilled is a placeholder in a config or one of its files.
 type unfilled struct {
-	entry
+	Entry
 	placeholder
 	severity inventory.Severity
 }
@@ -79,19 +79,19 @@ func unfilledIn(data []byte) []unfilled {
 	return found
 }
 
-func unfilledAt(e entry) (unfilled, bool) {
-	if e.isKey && e.node.Kind == yaml.MappingNode { // YAML reads {{ x }} without quotes as a mapping in a key
-		e.path = e.path[:len(e.path)-1]
+func unfilledAt(e Entry) (unfilled, bool) {
+	if e.IsKey && e.Node.Kind == yaml.MappingNode { // YAML reads {{ x }} without quotes as a mapping in a key
+		e.Path = e.Path[:len(e.Path)-1]
 		return unfilled{e, anyTemplate, inventory.Error}, true
 	}
-	text := e.node.Value
-	if kernelArgsPlace.contains(e.place) {
+	text := e.Node.Value
+	if kernelArgsPlace.Contains(e.Place) {
 		text = ownVariables.ReplaceAllString(text, "")
 	}
-	carried := slices.ContainsFunc(carriedPlaces, func(p place) bool { return p.contains(e.place) })
+	carried := slices.ContainsFunc(carriedPlaces, func(p Place) bool { return p.Contains(e.Place) })
 	for _, p := range placeholders {
 		switch {
-		case (!carried || e.isKey) && p.pattern.MatchString(text):
+		case (!carried || e.IsKey) && p.pattern.MatchString(text):
 			return unfilled{e, p, inventory.Error}, true
 		case carried && p.carried != nil && p.carried.MatchString(text):
 			return unfilled{e, p, inventory.Warning}, true
@@ -106,22 +106,22 @@ func (u unfilled) finding(n inventory.Node, field, where string) inventory.Findi
 	if u.severity == inventory.Warning {
 		verb = "seems to contain"
 	}
-	return findingAt(n, field, u.severity, inventory.RuleConfigUnfilled, fmt.Sprintf("%s%s %s %s, which Talos would use literally", where, u.place, verb, u.what), u.hint)
+	return findingAt(n, field, u.severity, inventory.RuleConfigUnfilled, fmt.Sprintf("%s%s %s %s, which Talos would use literally", where, u.Place, verb, u.what), u.hint)
 }
 
 // unfilled reports the placeholders that are left in a config. A patch may have replaced others.
-func (c Config) unfilled(n inventory.Node, parts []part) inventory.Findings {
+func (c Config) unfilled(n inventory.Node, parts []Part) inventory.Findings {
 	var findings inventory.Findings
 	for _, u := range unfilledIn(c.Data()) {
-		sameText := func(e entry) bool { return e.node.Kind == u.node.Kind && e.node.Value == u.node.Value }
-		o, found := originOf(parts, func(e entry) bool { return sameText(e) && u.contains(e.place) })
+		sameText := func(e Entry) bool { return e.Node.Kind == u.Node.Kind && e.Node.Value == u.Node.Value }
+		o, found := originOf(parts, func(e Entry) bool { return sameText(e) && u.Contains(e.Place) })
 		if !found { // a JSON patch has it at another place
 			o, found = originOf(parts, sameText)
 		}
 		if found {
 			findings = append(findings, u.finding(n, o.field, o.prefix()))
 		} else {
-			findings = append(findings, u.finding(n, parts[0].field, parts[0].file+": "))
+			findings = append(findings, u.finding(n, parts[0].field, parts[0].File+": "))
 		}
 	}
 	return findings
@@ -129,10 +129,10 @@ func (c Config) unfilled(n inventory.Node, parts []part) inventory.Findings {
 
 // refuseUnfilled returns an error for the first placeholder of a file, or else the error that is given.
 // The library fails on a placeholder for a number or a certificate with words that lead elsewhere.
-func refuseUnfilled(n inventory.Node, p part, otherwise error) error {
-	for _, u := range unfilledIn(p.data) {
+func refuseUnfilled(n inventory.Node, p Part, otherwise error) error {
+	for _, u := range unfilledIn(p.Data) {
 		if u.severity == inventory.Error {
-			f := u.finding(n, p.field, origin{p, u.entry}.prefix())
+			f := u.finding(n, p.field, Origin{p, u.Entry}.prefix())
 			return &Problem{Node: n.ID(), Finding: f, cause: errors.New(f.Message)}
 		}
 	}

@@ -42,7 +42,7 @@ func Lacking(n inventory.Node, c Config) (values []string) {
 	if n.IP == "" && n.Addresses != "" { // without a range, it may be meant to use DHCP
 		values = append(values, "address")
 	}
-	if c.Data() != nil && installable(n) && n.InstallDisk+n.InstallDiskModel == "" && (!c.namesDisk() || c.defaultDiskFile(n) != "") {
+	if c.Data() != nil && Installable(n) && n.InstallDisk+n.InstallDiskModel == "" && (!c.namesDisk() || c.defaultDiskFile(n) != "") {
 		values = append(values, "install disk")
 	}
 	return values

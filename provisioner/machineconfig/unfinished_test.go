@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/talos-provision/provision/e2e/support/configtest"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -33,7 +34,7 @@ func TestANodeThatLacksAValueIsAWarningAndAWrongValueAnError(t *testing.T) {
 		"a missing file":     {file: node + "machineConfig: '{{ .name }}.config'\n", want: []inventory.Rule{inventory.RuleConfigFile}, errors: true},
 	} {
 		for _, version := range []string{"v1.13.9", "v1.14.1"} {
-			findings := generating(t, version, version, map[string]string{"nodes/k8s/n1.yaml": tt.file}).check(t)
+			findings := configtest.Generating(t, version, version, map[string]string{"nodes/k8s/n1.yaml": tt.file}).Check(t)
 			var got []inventory.Rule
 			for _, f := range findings {
 				if f.Rule != inventory.RuleConfigTalos || f.Severity == inventory.Error {
@@ -50,8 +51,8 @@ func TestANodeThatLacksAValueIsAWarningAndAWrongValueAnError(t *testing.T) {
 // I14: only a caller that knows the machine may do without the config.
 func TestI14TheConfigOfANodeWithoutARoleIsUnknownAndNotAbsent(t *testing.T) {
 	t.Parallel()
-	s := generating(t, "v1.14.1", "v1.14", map[string]string{"nodes/k8s/n1.yaml": "serial: S1001\n"})
-	if _, _, err := s.source.Read(s.one(t)); !errors.Is(err, machineconfig.ErrNoRole) {
+	s := configtest.Generating(t, "v1.14.1", "v1.14", map[string]string{"nodes/k8s/n1.yaml": "serial: S1001\n"})
+	if _, _, err := s.Source.Read(s.One(t)); !errors.Is(err, machineconfig.ErrNoRole) {
 		t.Errorf("the error is %v", err)
 	}
 }
@@ -65,13 +66,13 @@ func TestTheModelOfTheInstallDiskMustMatchExactlyOne(t *testing.T) {
 		"v1.13.9": "machine: {install: {disk: /dev/sda}}\n",
 		"v1.14.1": "apiVersion: v1alpha1\nkind: UnattendedInstallConfig\nprovisioning: {diskSelector: {match: disk.dev_path == '/dev/sda'}}\n",
 	} {
-		s := generating(t, version, version, map[string]string{"nodes/k8s/n1.yaml": node})
-		s.source.Registry = "factory.example.net"
-		c := s.render(t)
-		if disk, err := c.SelectDisk([]talos.Disk{data, boot}); err != nil || disk.DevPath != boot.DevPath || s.check(t).HasErrors() {
-			t.Errorf("%s selects %q: %v\n%s", version, disk.DevPath, err, s.check(t))
+		s := configtest.Generating(t, version, version, map[string]string{"nodes/k8s/n1.yaml": node})
+		s.Source.Registry = "factory.example.net"
+		c := s.Render(t)
+		if disk, err := c.SelectDisk([]talos.Disk{data, boot}); err != nil || disk.DevPath != boot.DevPath || s.Check(t).HasErrors() {
+			t.Errorf("%s selects %q: %v\n%s", version, disk.DevPath, err, s.Check(t))
 		}
-		if want := (machineconfig.Cluster{TalosVersion: version, Schematic: vanilla, Registry: s.source.Registry}).Image(); c.Install().Image != want {
+		if want := (machineconfig.Cluster{TalosVersion: version, Schematic: configtest.Vanilla, Registry: s.Source.Registry}).Image(); c.Install().Image != want {
 			t.Errorf("%s installs %q, and not %s", version, c.Install().Image, want)
 		}
 		for _, disks := range [][]talos.Disk{{data}, {data, boot, twin}} {
@@ -79,8 +80,8 @@ func TestTheModelOfTheInstallDiskMustMatchExactlyOne(t *testing.T) {
 				t.Errorf("%s selects %q of %d disks: %v", version, disk.DevPath, len(disks), err)
 			}
 		}
-		s = generating(t, version, version, map[string]string{"nodes/k8s/n1.yaml": node + "configPatches: [../../p.yaml]\n", "p.yaml": patch})
-		if !slices.ContainsFunc(s.check(t), func(f inventory.Finding) bool { return f.Rule == inventory.RuleConfigDisk }) {
+		s = configtest.Generating(t, version, version, map[string]string{"nodes/k8s/n1.yaml": node + "configPatches: [../../p.yaml]\n", "p.yaml": patch})
+		if !slices.ContainsFunc(s.Check(t), func(f inventory.Finding) bool { return f.Rule == inventory.RuleConfigDisk }) {
 			t.Errorf("%s takes a patch with another disk", version)
 		}
 	}
@@ -89,14 +90,14 @@ func TestTheModelOfTheInstallDiskMustMatchExactlyOne(t *testing.T) {
 func TestI20ARunningNodeKeepsTheAddressAndDiskThatAnEditHasTaken(t *testing.T) {
 	t.Parallel()
 	const node, ip = "labels: {role: worker}\nnetmask: 24\ninterface: eno1\naddresses: 10.20.0.11-10.20.0.20/24\n", "ip: 10.20.0.11\n"
-	running := generating(t, "v1.14.1", "v1.14", map[string]string{"nodes/k8s/n1.yaml": node + ip}).render(t)
+	running := configtest.Generating(t, "v1.14.1", "v1.14", map[string]string{"nodes/k8s/n1.yaml": node + ip}).Render(t)
 	for file, refused := range map[string]bool{node: true, node + ip + "installDisk: null\n": true, node + ip + "installDisk: /dev/sdb\n": false} {
-		s := generating(t, "v1.14.1", "v1.14", map[string]string{"nodes/k8s/n1.yaml": file})
-		c, _, err := s.source.Read(s.one(t))
+		s := configtest.Generating(t, "v1.14.1", "v1.14", map[string]string{"nodes/k8s/n1.yaml": file})
+		c, _, err := s.Source.Read(s.One(t))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := c.Lacks(s.one(t), running, ""); (err != nil) != refused {
+		if err := c.Lacks(s.One(t), running, ""); (err != nil) != refused {
 			t.Errorf("%q: %v", file, err)
 		}
 	}

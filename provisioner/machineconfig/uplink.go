@@ -12,52 +12,52 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// uplink is how a config connects an address. A link that it lacks is the zero link.
-type uplink struct {
-	top, vlan, bond link
-	nic             linkRef
+// Uplink is how a config connects an address. A link that it lacks is the zero link.
+type Uplink struct {
+	Top, VLAN, Bond Link
+	NIC             LinkRef
 	mtu             string
 }
 
-// uplinkOf follows the link with an address down to its NICs. Without one, it takes the only link that uses DHCP.
-func (l *links) uplinkOf(ip netip.Addr) (u uplink, known bool) {
-	tops := l.with(ip)
+// UplinkOf follows the link with an address down to its NICs. Without one, it takes the only link that uses DHCP.
+func (l *links) UplinkOf(ip netip.Addr) (u Uplink, known bool) {
+	tops := l.With(ip)
 	if len(tops) == 0 {
-		tops = slices.DeleteFunc(slices.Clone(l.all), func(one link) bool { return !one.dhcp })
-		tops = slices.CompactFunc(tops, func(a, b link) bool { return a.linkRef == b.linkRef })
+		tops = slices.DeleteFunc(slices.Clone(l.All), func(one Link) bool { return !one.dhcp })
+		tops = slices.CompactFunc(tops, func(a, b Link) bool { return a.LinkRef == b.LinkRef })
 	}
-	if len(tops) != 1 || tops[0].inner || tops[0].name == "lo" {
+	if len(tops) != 1 || tops[0].Inner || tops[0].Name == "lo" {
 		return u, false
 	}
-	u.top = tops[0]
-	one := u.top
-	if !one.virtual {
-		one = l.defined(one.linkRef)
+	u.Top = tops[0]
+	one := u.Top
+	if !one.Virtual {
+		one = l.Defined(one.LinkRef)
 	}
-	for range l.all { // a config may have a loop
-		switch u.mtu = cmp.Or(u.mtu, one.mtu); {
+	for range l.All { // a config may have a loop
+		switch u.mtu = cmp.Or(u.mtu, one.Mtu); {
 		case one.bond:
-			u.bond = one
+			u.Bond = one
 			return u, true
 		case one.vlan != "":
-			u.vlan = one
+			u.VLAN = one
 		case len(one.lower) == 0:
-			u.nic = one.linkRef
+			u.NIC = one.LinkRef
 			return u, true
 		}
 		if len(one.lower) > 0 {
-			one = l.defined(one.lower[0])
+			one = l.Defined(one.lower[0])
 		}
 	}
-	u.nic = one.linkRef
+	u.NIC = one.LinkRef
 	return u, true
 }
 
-// defined returns the link that a reference means. A config need not describe a NIC.
-func (l *links) defined(ref linkRef) link {
-	found := link{linkRef: ref}
-	for _, one := range l.all {
-		if one.linkRef == ref && !found.virtual && (one.virtual || found.mtu == "") {
+// Defined returns the link that a reference means. A config need not describe a NIC.
+func (l *links) Defined(ref LinkRef) Link {
+	found := Link{LinkRef: ref}
+	for _, one := range l.All {
+		if one.LinkRef == ref && !found.Virtual && (one.Virtual || found.Mtu == "") {
 			found = one
 		}
 	}
@@ -70,25 +70,25 @@ var orderedName = regexp.MustCompile(`^eth\d+$`)
 // a boot from the network has them too. present are the links of the running node. The node is unchanged if the
 // config does not tell.
 func (c Config) WithUplink(n inventory.Node, present []talos.Link) inventory.Node {
-	l := &c.of().facts.links
+	l := &c.Of().Facts.Links
 	ip, _ := netip.ParseAddr(n.IP) // no link has the zero address
-	u, known := l.uplinkOf(ip)
+	u, known := l.UplinkOf(ip)
 	if !known {
 		return n
 	}
-	if i := slices.IndexFunc(u.top.gateways, func(a netip.Addr) bool { return a.Is4() == ip.Is4() }); i >= 0 {
-		n.Gateway = u.top.gateways[i].String()
+	if i := slices.IndexFunc(u.Top.gateways, func(a netip.Addr) bool { return a.Is4() == ip.Is4() }); i >= 0 {
+		n.Gateway = u.Top.gateways[i].String()
 	}
-	n.VLAN, n.MTU, n.Bond, n.Interface = u.vlan.vlan, u.mtu, inventory.Bond{}, ""
-	if !u.bond.bond {
+	n.VLAN, n.MTU, n.Bond, n.Interface = u.VLAN.vlan, u.mtu, inventory.Bond{}, ""
+	if !u.Bond.bond {
 		cabled := slices.DeleteFunc(slices.Clone(present), func(p talos.Link) bool { return !p.Physical || !p.Carrier })
-		if nics := l.namesOf(u.nic, cabled); len(nics) == 1 && (n.VLAN != "" || len(cabled) > 1) {
+		if nics := l.namesOf(u.NIC, cabled); len(nics) == 1 && (n.VLAN != "" || len(cabled) > 1) {
 			n.Interface = nics[0]
 		}
 		return n
 	}
-	members := slices.DeleteFunc(slices.Clone(present), func(p talos.Link) bool { return p.Master != u.bond.name })
-	for _, ref := range u.bond.lower {
+	members := slices.DeleteFunc(slices.Clone(present), func(p talos.Link) bool { return p.Master != u.Bond.Name })
+	for _, ref := range u.Bond.lower {
 		for _, name := range l.namesOf(ref, members) {
 			if !slices.Contains(n.Bond.Members, name) {
 				n.Bond.Members = append(n.Bond.Members, name)
@@ -98,18 +98,18 @@ func (c Config) WithUplink(n inventory.Node, present []talos.Link) inventory.Nod
 	if len(n.Bond.Members) > 0 {
 		n.Bond.Mode = u.bondMode()
 	}
-	if u.bond.name != "bond0" && strings.HasPrefix(u.bond.name, "bond") {
-		n.Interface = u.bond.name
+	if u.Bond.Name != "bond0" && strings.HasPrefix(u.Bond.Name, "bond") {
+		n.Interface = u.Bond.Name
 	}
 	return n
 }
 
-func (u uplink) bondMode() string { return cmp.Or(u.bond.mode, "balance-rr") }
+func (u Uplink) bondMode() string { return cmp.Or(u.Bond.mode, "balance-rr") }
 
 // namesOf returns the NICs that a reference means, as the kernel command line can name them. It has no aliases and no selectors.
-func (l *links) namesOf(ref linkRef, present []talos.Link) (names []string) {
-	if ref.name != "" && l.alias(ref.name) == "" {
-		return []string{ref.name}
+func (l *links) namesOf(ref LinkRef, present []talos.Link) (names []string) {
+	if ref.Name != "" && l.alias(ref.Name) == "" {
+		return []string{ref.Name}
 	}
 	means := l.matcher(ref)
 	for _, p := range present {
@@ -131,15 +131,15 @@ var anySwitch = []string{"active-backup", "balance-tlb", "balance-alb"}
 // be out of reach after a boot from the network.
 func (c Config) CheckBoot(n inventory.Node) (remedy string, err error) {
 	w, _ := n.Network() // the inventory reports an error
-	u, known := c.of().facts.links.uplinkOf(w.Address.Addr())
+	u, known := c.Of().Facts.Links.UplinkOf(w.Address.Addr())
 	switch {
-	case !known || !slices.Contains(u.top.addresses, w.Address.Addr()) || n.SecureBoot:
-	case u.bond.bond && w.Bond == nil && !slices.Contains(anySwitch, u.bondMode()):
+	case !known || !slices.Contains(u.Top.addresses, w.Address.Addr()) || n.SecureBoot:
+	case u.Bond.bond && w.Bond == nil && !slices.Contains(anySwitch, u.bondMode()):
 		return fmt.Sprintf("set bond: {members: [NIC, NIC], mode: %s} in its file", u.bondMode()),
-			fmt.Errorf("its machine config has %s on the bond %s, but its network boot has no bond", n.IP, u.bond.name)
-	case u.vlan.vlan != "" && n.VLAN == "" && !strings.Contains(n.KernelArgs, "vlan="):
-		return fmt.Sprintf("set vlan: %s in its file", u.vlan.vlan),
-			fmt.Errorf("its machine config has %s in the VLAN %s, but its network boot has no VLAN", n.IP, u.vlan.vlan)
+			fmt.Errorf("its machine config has %s on the bond %s, but its network boot has no bond", n.IP, u.Bond.Name)
+	case u.VLAN.vlan != "" && n.VLAN == "" && !strings.Contains(n.KernelArgs, "vlan="):
+		return fmt.Sprintf("set vlan: %s in its file", u.VLAN.vlan),
+			fmt.Errorf("its machine config has %s in the VLAN %s, but its network boot has no VLAN", n.IP, u.VLAN.vlan)
 	}
 	return "", nil
 }

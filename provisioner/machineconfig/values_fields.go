@@ -15,7 +15,7 @@ import (
 
 // typeOfKind returns the library's type for a kind of document, or nil.
 func typeOfKind(kind string) reflect.Type {
-	if kind == mainKind {
+	if kind == MainKind {
 		return reflect.TypeFor[v1alpha1.Config]()
 	}
 	provider, err := configloader.NewFromBytes([]byte("apiVersion: v1alpha1\nkind: " + strconv.Quote(kind) + "\n"))
@@ -28,17 +28,17 @@ func typeOfKind(kind string) reflect.Type {
 // fieldNames has the names of the fields of each kind of document that the library knows.
 var fieldNames sync.Map
 
-// isField reports whether the last key of a place is a word of Talos.
-func isField(p place) bool {
-	known, there := fieldNames.Load(p.kind)
+// IsField reports whether the last key of a place is a word of Talos.
+func IsField(p Place) bool {
+	known, there := fieldNames.Load(p.Kind)
 	if !there {
 		names, seen := map[string]bool{}, map[reflect.Type]bool{}
-		if t := typeOfKind(p.kind); t != nil {
+		if t := typeOfKind(p.Kind); t != nil {
 			addFields(names, seen, t)
 		}
-		known, _ = fieldNames.LoadOrStore(p.kind, names)
+		known, _ = fieldNames.LoadOrStore(p.Kind, names)
 	}
-	return known.(map[string]bool)[p.last()] //nolint:forcetypeassert // the map contains nothing else
+	return known.(map[string]bool)[p.Last()] //nolint:forcetypeassert // the map contains nothing else
 }
 
 func addFields(names map[string]bool, seen map[reflect.Type]bool, t reflect.Type) {
@@ -59,9 +59,9 @@ func addFields(names map[string]bool, seen map[reflect.Type]bool, t reflect.Type
 }
 
 // isEnum reports whether Talos takes only some words of its own at a place, such as the types of filesystems.
-func isEnum(p place) bool {
-	t := typeOfKind(p.kind)
-	for _, key := range p.path {
+func isEnum(p Place) bool {
+	t := typeOfKind(p.Kind)
+	for _, key := range p.Path {
 		t = typeOfField(t, key)
 	}
 	t = elementType(t)

@@ -12,16 +12,16 @@ import (
 	"github.com/talos-provision/provision/internal/input"
 )
 
-// index is what a config or a patch contains, for deciding what a diff may show. Lists are no part of its places.
-type index struct {
-	// keys are the places that it sets, and leaves their values.
-	keys   map[string]bool
+// Index is what a config or a patch contains, for deciding what a diff may show. Lists are no part of its places.
+type Index struct {
+	// Keys are the places that it sets, and leaves their values.
+	Keys   map[string]bool
 	leaves map[leaf]bool
 	// lines has the line of each key, by the name of its document.
 	lines map[leaf]int
 	// wholes are deleted or replaced with all that is below them. copies get a value from elsewhere.
 	wholes []wholePlace
-	copies []place
+	copies []Place
 	// texts are its values and the words in them that may be secrets by themselves.
 	texts map[string]bool
 	// phrases are its values of one line that are long enough to be recognized inside of others.
@@ -37,7 +37,7 @@ type index struct {
 type leaf struct{ at, value string }
 
 type wholePlace struct {
-	place
+	Place
 	name string
 	line int
 }
@@ -46,31 +46,31 @@ const (
 	// Shorter values than these are in unrelated ones by chance.
 	shortestText, shortestPhrase = 4, 6
 	// A word may be a secret from this length if it has a digit, and from twice of it otherwise.
-	shortestWord = 8
+	ShortestWord = 8
 	// The limits of an index hold for a text whose aliases contain themselves or multiply.
 	maxIndexSteps, maxIndexDepth = 1 << 20, 200
 )
 
-// grammar are keys whose values are words of Talos. Secret sources have them in common with all others.
-var grammar = []string{"apiVersion", "kind", "version", "$patch", "op", "permissions"}
+// Grammar are keys whose values are words of Talos. Secret sources have them in common with all others.
+var Grammar = []string{"apiVersion", "kind", "version", "$patch", "op", "permissions"}
 
-func (p place) joined() string { return p.kind + "\x00" + strings.Join(p.path, "\x00") }
+func (p Place) Joined() string { return p.Kind + "\x00" + strings.Join(p.Path, "\x00") }
 
-func (p place) below(key string) place { return place{p.kind, append(slices.Clip(p.path), key)} }
+func (p Place) Below(key string) Place { return Place{p.Kind, append(slices.Clip(p.Path), key)} }
 
-func (p place) last() string {
-	if len(p.path) == 0 {
+func (p Place) Last() string {
+	if len(p.Path) == 0 {
 		return ""
 	}
-	return p.path[len(p.path)-1]
+	return p.Path[len(p.Path)-1]
 }
 
-func newIndex() *index {
-	return &index{keys: map[string]bool{}, leaves: map[leaf]bool{}, lines: map[leaf]int{}, texts: map[string]bool{}}
+func newIndex() *Index {
+	return &Index{Keys: map[string]bool{}, leaves: map[leaf]bool{}, lines: map[leaf]int{}, texts: map[string]bool{}}
 }
 
 // indexOf reads a config, a strategic patch, a JSON patch or a secrets bundle.
-func indexOf(data []byte) *index {
+func indexOf(data []byte) *Index {
 	x := newIndex()
 	for d := range input.Documents(data) {
 		switch {
@@ -79,7 +79,7 @@ func indexOf(data []byte) *index {
 		case d.Root.Kind == yaml.SequenceNode:
 			x.addOperations(d.Root, d.Before)
 		default:
-			x.addDocument(document{kind: kindOf(d.Root), root: d.Root, before: d.Before})
+			x.addDocument(Document{Kind: kindOf(d.Root), Root: d.Root, before: d.Before})
 		}
 	}
 	return x
@@ -87,48 +87,48 @@ func indexOf(data []byte) *index {
 
 // position is where a walk through a document is.
 type position struct {
-	place
+	Place
 	name          string
 	before, depth int
 }
 
-func (x *index) addDocument(d document) {
-	top := position{place: place{kind: d.kind}, name: d.id().name, before: d.before}
-	x.lines[leaf{top.joined(), top.name}] = d.before + d.root.Line
-	x.add(top, d.root)
+func (x *Index) addDocument(d Document) {
+	top := position{Place: Place{Kind: d.Kind}, name: d.ID().Name, before: d.before}
+	x.lines[leaf{top.Joined(), top.name}] = d.before + d.Root.Line
+	x.add(top, d.Root)
 }
 
 // addOperations reads a JSON patch (RFC 6902).
-func (x *index) addOperations(list *yaml.Node, before int) {
+func (x *Index) addOperations(list *yaml.Node, before int) {
 	for _, operation := range list.Content {
 		target := position{before: before}
-		target.place, _ = pointerTarget(scalar(operation, "path"))
-		for i := range target.path {
-			x.keys[place{mainKind, target.path[:i+1]}.joined()] = true
+		target.Place, _ = pointerTarget(Scalar(operation, "path"))
+		for i := range target.Path {
+			x.Keys[Place{MainKind, target.Path[:i+1]}.Joined()] = true
 		}
-		x.wholes = append(x.wholes, wholePlace{target.place, "", before + operation.Line})
-		if value := find(operation, "value"); value != nil {
+		x.wholes = append(x.wholes, wholePlace{target.Place, "", before + operation.Line})
+		if value := Find(operation, "value"); value != nil {
 			x.add(target, value)
-		} else if scalar(operation, "from") != "" {
-			x.copies = append(x.copies, target.place)
+		} else if Scalar(operation, "from") != "" {
+			x.copies = append(x.copies, target.Place)
 		}
 	}
 }
 
 // pointerTarget returns the place of a JSON pointer (RFC 6901), and whether it ends with an item of a list.
-func pointerTarget(pointer string) (p place, isItem bool) {
-	p.kind = mainKind
+func pointerTarget(pointer string) (p Place, isItem bool) {
+	p.Kind = MainKind
 	unescape := strings.NewReplacer("~1", "/", "~0", "~")
 	for key := range strings.SplitSeq(strings.TrimPrefix(pointer, "/"), "/") {
 		_, err := strconv.Atoi(key)
 		if isItem = err == nil || key == "-"; !isItem {
-			p = p.below(unescape.Replace(key))
+			p = p.Below(unescape.Replace(key))
 		}
 	}
 	return p, isItem
 }
 
-func (x *index) add(p position, node *yaml.Node) {
+func (x *Index) add(p position, node *yaml.Node) {
 	if p.depth, x.steps = p.depth+1, x.steps+1; p.depth > maxIndexDepth || x.steps > maxIndexSteps {
 		x.partial = true
 		return
@@ -137,10 +137,10 @@ func (x *index) add(p position, node *yaml.Node) {
 	case yaml.AliasNode:
 		x.add(p, node.Alias)
 	case yaml.ScalarNode:
-		x.addValue(p.place, node.Value)
+		x.addValue(p.Place, node.Value)
 	case yaml.MappingNode:
 		for i := 0; i+1 < len(node.Content); i += 2 {
-			x.add(x.addKey(p, find(node.Content[i])), node.Content[i+1])
+			x.add(x.addKey(p, Find(node.Content[i])), node.Content[i+1])
 		}
 	case yaml.SequenceNode, yaml.DocumentNode:
 		for _, item := range node.Content {
@@ -150,26 +150,26 @@ func (x *index) add(p position, node *yaml.Node) {
 }
 
 // addKey returns the position of the key's value.
-func (x *index) addKey(p position, key *yaml.Node) position {
+func (x *Index) addKey(p position, key *yaml.Node) position {
 	switch line := p.before + key.Line; {
 	case key.ShortTag() == "!!merge":
 		return p
 	case key.Value == "$patch":
-		x.wholes = append(x.wholes, wholePlace{p.place, p.name, line})
-		p.place = p.below(key.Value)
+		x.wholes = append(x.wholes, wholePlace{p.Place, p.name, line})
+		p.Place = p.Below(key.Value)
 	default:
-		p.place = p.below(key.Value)
-		if id := p.joined(); x.lines[leaf{id, p.name}] == 0 {
-			x.keys[id], x.lines[leaf{id, p.name}] = true, line
+		p.Place = p.Below(key.Value)
+		if id := p.Joined(); x.lines[leaf{id, p.name}] == 0 {
+			x.Keys[id], x.lines[leaf{id, p.name}] = true, line
 		}
 	}
 	return p
 }
 
-func (x *index) addValue(p place, value string) {
-	id := p.joined()
+func (x *Index) addValue(p Place, value string) {
+	id := p.Joined()
 	x.leaves[leaf{id, value}] = true
-	if slices.Contains(grammar, p.last()) || value == "true" || value == "false" {
+	if slices.Contains(Grammar, p.Last()) || value == "true" || value == "false" {
 		return
 	}
 	if strings.Contains(value, "\n") {
@@ -183,35 +183,35 @@ func (x *index) addValue(p place, value string) {
 	}
 }
 
-func (x *index) addText(text string) {
+func (x *Index) addText(text string) {
 	if text = strings.TrimSpace(text); len(text) < shortestText || x.texts[text] {
 		return
 	}
 	if x.texts[text] = true; len(text) >= shortestPhrase && !strings.Contains(text, "\n") {
 		x.phrases = append(x.phrases, text)
 	}
-	for word := range strings.FieldsFuncSeq(text, endsWord) {
-		if len(word) >= 2*shortestWord || len(word) >= shortestWord && strings.ContainsFunc(word, unicode.IsDigit) {
+	for word := range strings.FieldsFuncSeq(text, EndsWord) {
+		if len(word) >= 2*ShortestWord || len(word) >= ShortestWord && strings.ContainsFunc(word, unicode.IsDigit) {
 			x.texts[word] = true
 		}
 	}
 }
 
-func endsWord(r rune) bool {
+func EndsWord(r rune) bool {
 	return unicode.IsSpace(r) || strings.ContainsRune(`"'=:,;@/?&()[]{}<>`, r)
 }
 
 // covers reports whether the source has a say in the value at a place.
-func (x *index) covers(p place) bool {
-	return x.partial || x.keys[p.joined()] || slices.ContainsFunc(x.wholes, func(w wholePlace) bool { return w.contains(p) })
+func (x *Index) covers(p Place) bool {
+	return x.partial || x.Keys[p.Joined()] || slices.ContainsFunc(x.wholes, func(w wholePlace) bool { return w.Contains(p) })
 }
 
-// quotedIn reports whether a text repeats one of the source's values.
-func (x *index) quotedIn(text string) bool {
+// QuotedIn reports whether a text repeats one of the source's values.
+func (x *Index) QuotedIn(text string) bool {
 	if x.texts[strings.TrimSpace(text)] {
 		return true
 	}
-	for word := range strings.FieldsFuncSeq(text, endsWord) {
+	for word := range strings.FieldsFuncSeq(text, EndsWord) {
 		if x.texts[word] {
 			return true
 		}
@@ -220,7 +220,7 @@ func (x *index) quotedIn(text string) bool {
 }
 
 // includes reports whether a text is a part of one of the source's values.
-func (x *index) includes(text string) bool {
+func (x *Index) includes(text string) bool {
 	if len(text) < shortestPhrase {
 		return false
 	}
@@ -232,13 +232,13 @@ func (x *index) includes(text string) bool {
 	return false
 }
 
-// lineOf returns the line that sets or removes a key, or 0.
-func (x *index) lineOf(p place, name string, removed bool) int {
-	if line := x.lines[leaf{p.joined(), name}]; line > 0 && !removed {
+// LineOf returns the line that sets or removes a key, or 0.
+func (x *Index) LineOf(p Place, name string, removed bool) int {
+	if line := x.lines[leaf{p.Joined(), name}]; line > 0 && !removed {
 		return line
 	}
 	for _, w := range slices.Backward(x.wholes) {
-		if w.name == name && (w.contains(p) || p.contains(w.place)) {
+		if w.name == name && (w.Contains(p) || p.Contains(w.Place)) {
 			return w.line
 		}
 	}

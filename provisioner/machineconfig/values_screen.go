@@ -13,31 +13,31 @@ import (
 	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
-// screen decides which values of two configs may be shown. What is not known to be public is secret (I9).
-type screen struct {
-	// secrets are the confidential sources of the wanted config, and what Talos redacts in either config.
-	secrets []*index
+// Screen decides which values of two configs may be shown. What is not known to be public is secret (I9).
+type Screen struct {
+	// Secrets are the confidential sources of the wanted config, and what Talos redacts in either config.
+	Secrets []*Index
 	// plain are its public sources, as they are written and as Talos spells them.
-	plain []*index
+	plain []*Index
 }
 
 // reading is a document as the library understands it. root is nil if it does not, and then it cannot tell what is secret.
 type reading struct {
-	root     *yaml.Node
-	all      *index
-	redacted *index
+	Root     *yaml.Node
+	all      *Index
+	redacted *Index
 }
 
 var readings = memo.Table[reading]{Keep: 5 * time.Minute, Size: 256}
 
-func (d document) reading() reading {
-	r, _ := readings.Get(memo.KeyOf(d.content), func() (reading, error) { return readDocument(d), nil })
+func (d Document) Reading() reading {
+	r, _ := readings.Get(memo.KeyOf(d.Content), func() (reading, error) { return readDocument(d), nil })
 	return r
 }
 
-func readDocument(d document) reading {
-	normal, known := d.normalized()
-	redactor, err := effective.NewRedactor(d.content)
+func readDocument(d Document) reading {
+	normal, known := d.Normalized()
+	redactor, err := effective.NewRedactor(d.Content)
 	if !known || err != nil {
 		return reading{}
 	}
@@ -45,33 +45,33 @@ func readDocument(d document) reading {
 	if err != nil {
 		return reading{}
 	}
-	r, left := reading{normal.root, newIndex(), newIndex()}, indexOf(text)
+	r, left := reading{normal.Root, newIndex(), newIndex()}, indexOf(text)
 	r.all.addDocument(normal)
 	for l := range r.all.leaves {
 		if !left.leaves[l] && !strings.HasSuffix(l.at, "\n") {
-			r.redacted.keys[l.at] = true
+			r.redacted.Keys[l.at] = true
 			r.redacted.addValue(splitPlace(l.at), l.value)
 		}
 	}
 	return r
 }
 
-func newScreen(wanted Config, documents tree) screen {
-	var s screen
+func NewScreen(wanted Config, documents Tree) Screen {
+	var s Screen
 	for _, d := range documents {
-		if r := d.reading(); r.root != nil && len(r.redacted.keys) > 0 {
-			s.secrets = append(s.secrets, r.redacted)
+		if r := d.Reading(); r.Root != nil && len(r.redacted.Keys) > 0 {
+			s.Secrets = append(s.Secrets, r.redacted)
 		}
 	}
-	for _, in := range wanted.ingredients() {
-		switch in.secrecy {
-		case confidential, enclosed:
-			s.secrets = append(s.secrets, in.index())
-		case public:
-			s.plain = append(s.plain, in.index())
-			written, _ := documentsOf(in.data) // a JSON patch has none
+	for _, in := range wanted.Ingredients() {
+		switch in.Secrecy {
+		case Confidential, Enclosed:
+			s.Secrets = append(s.Secrets, in.Index())
+		case Public:
+			s.plain = append(s.plain, in.Index())
+			written, _ := DocumentsOf(in.Data) // a JSON patch has none
 			for _, d := range written {
-				if r := d.reading(); r.root != nil {
+				if r := d.Reading(); r.Root != nil {
 					s.plain = append(s.plain, r.all)
 				}
 			}
@@ -81,50 +81,50 @@ func newScreen(wanted Config, documents tree) screen {
 	return s
 }
 
-func (s screen) anySecret(holds func(*index) bool) bool { return slices.ContainsFunc(s.secrets, holds) }
-func (s screen) anyPlain(holds func(*index) bool) bool  { return slices.ContainsFunc(s.plain, holds) }
+func (s Screen) anySecret(holds func(*Index) bool) bool { return slices.ContainsFunc(s.Secrets, holds) }
+func (s Screen) anyPlain(holds func(*Index) bool) bool  { return slices.ContainsFunc(s.plain, holds) }
 
-// isSecret reports whether a whole value is one of a confidential source, or one that Talos redacts.
-func (s screen) isSecret(p place, value string) bool {
-	l := leaf{p.joined(), value}
-	return !slices.Contains(grammar, p.last()) && s.anySecret(func(x *index) bool { return x.partial || x.leaves[l] || x.texts[strings.TrimSpace(value)] })
+// IsSecret reports whether a whole value is one of a confidential source, or one that Talos redacts.
+func (s Screen) IsSecret(p Place, value string) bool {
+	l := leaf{p.Joined(), value}
+	return !slices.Contains(Grammar, p.Last()) && s.anySecret(func(x *Index) bool { return x.partial || x.leaves[l] || x.texts[strings.TrimSpace(value)] })
 }
 
-func (s screen) repeatsSecret(text string) bool {
-	return effective.LoginInURL.MatchString(text) || s.anySecret(func(x *index) bool { return x.quotedIn(text) })
+func (s Screen) RepeatsSecret(text string) bool {
+	return effective.LoginInURL.MatchString(text) || s.anySecret(func(x *Index) bool { return x.QuotedIn(text) })
 }
 
-// showsValue reports whether a value of one line may be shown.
-func (s screen) showsValue(p place, value *yaml.Node) bool {
-	l := leaf{p.joined(), value.Value}
-	if s.isSecret(p, value.Value) || s.repeatsSecret(value.Value) {
+// ShowsValue reports whether a value of one line may be shown.
+func (s Screen) ShowsValue(p Place, value *yaml.Node) bool {
+	l := leaf{p.Joined(), value.Value}
+	if s.IsSecret(p, value.Value) || s.RepeatsSecret(value.Value) {
 		return false
 	}
-	return s.anyPlain(func(x *index) bool { return x.leaves[l] }) || (isHarmless(p, value) || s.isPublicURL(p, value.Value)) && !s.mayBeSecret(p, value.Value)
+	return s.anyPlain(func(x *Index) bool { return x.leaves[l] }) || (isHarmless(p, value) || s.isPublicURL(p, value.Value)) && !s.mayBeSecret(p, value.Value)
 }
 
-// showsLine reports whether a line of a text may be shown.
-func (s screen) showsLine(p place, line string) bool {
-	l := leaf{p.joined() + "\n", line}
-	return s.anyPlain(func(x *index) bool { return x.leaves[l] }) && !s.repeatsSecret(line)
+// ShowsLine reports whether a line of a text may be shown.
+func (s Screen) ShowsLine(p Place, line string) bool {
+	l := leaf{p.Joined() + "\n", line}
+	return s.anyPlain(func(x *Index) bool { return x.leaves[l] }) && !s.RepeatsSecret(line)
 }
 
-// showsKey reports whether the last key of a place may be shown.
-func (s screen) showsKey(p place) bool {
-	return isField(p) || !s.repeatsSecret(p.last()) && s.anyPlain(func(x *index) bool { return x.keys[p.joined()] })
+// ShowsKey reports whether the last key of a place may be shown.
+func (s Screen) ShowsKey(p Place) bool {
+	return IsField(p) || !s.RepeatsSecret(p.Last()) && s.anyPlain(func(x *Index) bool { return x.Keys[p.Joined()] })
 }
 
 // mayBeSecret reports whether a value that no public source has may be an earlier one of a confidential source.
-func (s screen) mayBeSecret(p place, value string) bool {
-	return s.anySecret(func(x *index) bool { return x.covers(p) || x.includes(value) }) || s.anyPlain(func(x *index) bool { return within(x.copies, p) })
+func (s Screen) mayBeSecret(p Place, value string) bool {
+	return s.anySecret(func(x *Index) bool { return x.covers(p) || x.includes(value) }) || s.anyPlain(func(x *Index) bool { return Within(x.copies, p) })
 }
 
-// tunables are the places whose short texts are shown even if their origin is unknown. It may be a patch of sops that was deleted.
-var tunables = slices.Concat(
-	mainKeys("machine.type", "machine.sysctls", "machine.sysfs", "machine.nodeLabels", "machine.nodeTaints", "machine.install.disk", "machine.kernel.modules.name",
+// Tunables are the places whose short texts are shown even if their origin is unknown. It may be a patch of sops that was deleted.
+var Tunables = slices.Concat(
+	MainKeys("machine.type", "machine.sysctls", "machine.sysfs", "machine.nodeLabels", "machine.nodeTaints", "machine.install.disk", "machine.kernel.modules.name",
 		"machine.network.interfaces.interface", "machine.network.interfaces.bond", "cluster.network.cni.name", "cluster.proxy.mode"),
-	wholeKinds("SysctlConfig", "SysfsConfig"),
-	[]place{at("KubeNodeConfig", "labels"), at("KubeNodeConfig", "taints"), at("BondConfig", "links"), at("BondConfig", "bondMode"), at("NetworkRuleConfig", "portSelector")},
+	WholeKinds("SysctlConfig", "SysfsConfig"),
+	[]Place{At("KubeNodeConfig", "labels"), At("KubeNodeConfig", "taints"), At("BondConfig", "links"), At("BondConfig", "bondMode"), At("NetworkRuleConfig", "portSelector")},
 )
 
 // payloads are kinds and keys below which anything may be a secret, even a number.
@@ -135,23 +135,23 @@ var payloads = []string{
 }
 
 var (
-	quantity  = regexp.MustCompile(`^(true|false|(\d{1,5}(\.\d{1,2})?(ms|[smh%]|[kKMGT]i?B?)){1,3}|-?\d{1,5})$`)
+	Quantity  = regexp.MustCompile(`^(true|false|(\d{1,5}(\.\d{1,2})?(ms|[smh%]|[kKMGT]i?B?)){1,3}|-?\d{1,5})$`)
 	shortText = regexp.MustCompile(`^[\w .:,/+-]{0,63}$`)
 )
 
-func isPayload(p place) bool {
-	return slices.ContainsFunc(payloads, func(name string) bool { return name == p.kind || slices.Contains(p.path, name) })
+func IsPayload(p Place) bool {
+	return slices.ContainsFunc(payloads, func(name string) bool { return name == p.Kind || slices.Contains(p.Path, name) })
 }
 
 // isHarmless reports whether a value cannot be a credential, whichever source it had.
-func isHarmless(p place, value *yaml.Node) bool {
+func isHarmless(p Place, value *yaml.Node) bool {
 	switch text := value.Value; {
-	case isPayload(p), suspect.MatchString(`"` + strings.Join(p.path, `""`) + `"` + text), strings.Contains(text, "://"):
+	case IsPayload(p), Suspect.MatchString(`"` + strings.Join(p.Path, `""`) + `"` + text), strings.Contains(text, "://"):
 		return false
-	case value.ShortTag() == "!!int", quantity.MatchString(text), isInternalAddress(text), isEnum(p):
+	case value.ShortTag() == "!!int", Quantity.MatchString(text), isInternalAddress(text), isEnum(p):
 		return true
 	default:
-		return within(tunables, p) && shortText.MatchString(text)
+		return Within(Tunables, p) && shortText.MatchString(text)
 	}
 }
 
@@ -164,3 +164,21 @@ func isInternalAddress(text string) bool {
 	a, err := netip.ParseAddr(host)
 	return err == nil && a.Zone() == "" && (a.IsPrivate() || !a.IsGlobalUnicast())
 }
+
+// A diff hides what is not known to be public. A patch is only worth keeping if it can be read, so this file makes
+// exceptions to suspect for what cannot be a credential, and adds what has the form of one.
+
+// Suspect finds a secret by the name of its key, by a word in a text, or as the login or query of a URL.
+var Suspect = regexp.MustCompile(`(?i)secret|token|passw|passphrase|credential|bearer|wireguard|keys?("|=)|"env"|-----BEGIN|://[^"\s]*[@?]`)
+
+func (p Place) Passes(keys []string) bool {
+	return slices.ContainsFunc(p.Path, func(key string) bool { return slices.Contains(keys, key) })
+}
+
+const (
+	// HiddenValue takes the place of a value that may be secret, and elision that of lines that are the same.
+	HiddenValue, Elision = "(hidden)", "…"
+	// ContextLines is how many equal lines stand before and after a difference.
+	ContextLines = 2
+	Indentation  = "  "
+)

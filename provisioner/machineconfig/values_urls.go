@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// endpointPlaces have the URL of the Kubernetes API.
-var endpointPlaces = append(mainKeys("cluster.controlPlane.endpoint"), at("KubeClusterConfig", "endpoint"))
+// EndpointPlaces have the URL of the Kubernetes API.
+var EndpointPlaces = append(MainKeys("cluster.controlPlane.endpoint"), At("KubeClusterConfig", "endpoint"))
 
 // plainSegment matches a version, and the name of a manifest that is made of words. A token is neither.
 var plainSegment = regexp.MustCompile(`^(v?\d{1,3}(\.\d{1,3}){0,2}(-(alpha|beta|rc)\.?\d{1,2})?|[a-z]{1,15}([-_.]([a-z]{1,15}|v?\d{1,3})){0,6}\.(ya?ml|json))?$`)
@@ -27,19 +27,19 @@ func parsePlainURL(text string) *url.URL {
 
 // isPublicURL reports whether a URL of unknown origin tells nothing that the public sources do not, apart from a private
 // address, a version or a file name. A host or a path can be a secret by itself, like that of a webhook.
-func (s screen) isPublicURL(p place, text string) bool {
+func (s Screen) isPublicURL(p Place, text string) bool {
 	u := parsePlainURL(text)
-	if u == nil || isPayload(p) || suspect.MatchString(text) {
+	if u == nil || IsPayload(p) || Suspect.MatchString(text) {
 		return false
 	}
 	hostIsKnown, known := isInternalAddress(u.Hostname()), []string{}
 	for _, x := range s.plain {
 		for l := range x.leaves {
 			switch other := parsePlainURL(l.value); {
-			case other == nil || s.isSecret(splitPlace(l.at), l.value) || s.repeatsSecret(l.value):
+			case other == nil || s.IsSecret(splitPlace(l.at), l.value) || s.RepeatsSecret(l.value):
 			case other.Hostname() == u.Hostname():
 				hostIsKnown, known = true, append(known, strings.Split(other.Path, "/")...)
-			case (within(endpointPlaces, p) || p.last() == "issuerURL") && shareDomain(u.Hostname(), other.Hostname()):
+			case (Within(EndpointPlaces, p) || p.Last() == "issuerURL") && shareDomain(u.Hostname(), other.Hostname()):
 				hostIsKnown = true
 			}
 		}

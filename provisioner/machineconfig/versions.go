@@ -6,8 +6,8 @@ import (
 	"github.com/talos-provision/provision/inventory/release"
 )
 
-// newestKnown is the minor version of the Talos library in use.
-var newestKnown = release.NewestTalos().Minor
+// NewestKnown is the minor version of the Talos library in use.
+var NewestKnown = release.NewestTalos().Minor
 
 // kindSince is the minor version of Talos that introduced a kind of document. Other kinds are
 // either older than the oldest supported version, or newer than the library.
@@ -25,15 +25,15 @@ func indexKinds() map[string]int {
 	return since
 }
 
-// version is major, minor and patch.
-type version [3]int
+// Version is major, minor and patch.
+type Version [3]int
 
-func parseVersion(s string) (version, bool) {
+func ParseVersion(s string) (Version, bool) {
 	number, valid := release.Parse(s)
-	return version{number.Major, number.Minor, number.Patch}, valid
+	return Version{number.Major, number.Minor, number.Patch}, valid
 }
 
-func (v version) less(other version) bool {
+func (v Version) Less(other Version) bool {
 	for i := range v {
 		if v[i] != other[i] {
 			return v[i] < other[i]
@@ -44,12 +44,12 @@ func (v version) less(other version) bool {
 
 // rowOf returns the row for a version of Talos such as v1.14.1. An untested one gets the newest row, whose configs it accepts.
 func rowOf(talosVersion string) (release.TalosMinor, error) {
-	v, _ := parseVersion(talosVersion)
+	v, _ := ParseVersion(talosVersion)
 	if support := release.JudgeTalos(v[0], v[1]); support == release.Known || support == release.Untested {
 		return release.FindTalos(v[1]), nil
 	}
 
 	oldest := release.ListTalosMinors()[0].Minor
 
-	return release.TalosMinor{}, fmt.Errorf("talos version %q is not supported: use one from v1.%d to v1.%d, like v1.14.1", talosVersion, oldest, newestKnown+1)
+	return release.TalosMinor{}, fmt.Errorf("talos version %q is not supported: use one from v1.%d to v1.%d, like v1.14.1", talosVersion, oldest, NewestKnown+1)
 }

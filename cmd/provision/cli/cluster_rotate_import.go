@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/derive"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 	"github.com/talos-provision/provision/provisioner/setup/bundlefile"
 	"github.com/talos-provision/provision/provisioner/status/health"
@@ -40,7 +41,7 @@ func (s *session) importSecrets(ctx context.Context, cluster, talosconfig string
 	if err != nil {
 		return planError(ctx, err)
 	}
-	next, changed, err := s.configSource().ImportSecrets(controlPlanes, time.Now())
+	next, changed, err := derive.ImportSecrets(s.configSource(), controlPlanes, time.Now())
 	if err != nil {
 		return &statusError{exitRefused, "nothing was written: " + err.Error()}
 	}
@@ -106,7 +107,7 @@ func (s *session) confirmImport(ctx context.Context) error {
 
 // readControlPlanes returns the active configs of those that answer. A dead one must not stand in the way, because its removal needs
 // working credentials.
-func (s *session) readControlPlanes(ctx context.Context, cluster, talosconfig string) ([]machineconfig.RunningNode, error) {
+func (s *session) readControlPlanes(ctx context.Context, cluster, talosconfig string) ([]derive.RunningNode, error) {
 	r, err := s.openWithTalosconfig(ctx, cluster, talosconfig)
 	if err != nil {
 		return nil, err
@@ -116,7 +117,7 @@ func (s *session) readControlPlanes(ctx context.Context, cluster, talosconfig st
 	if err != nil {
 		return nil, err
 	}
-	var read []machineconfig.RunningNode
+	var read []derive.RunningNode
 	var rejecting, failures []string
 	for _, m := range members {
 		switch {

@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/setup/bundlefile"
@@ -121,7 +122,7 @@ func (j *rotationJob) findLimits(pass rollout.Plan) (map[string]string, error) {
 		if err != nil {
 			return nil, usageError("%v", err)
 		}
-		overridden, err := config.OverriddenSecrets()
+		overridden, err := compare.OverriddenSecrets(config)
 		if err != nil {
 			return nil, usageError("read the config of %s: %v", n.ID(), err)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/status/health"
 )
@@ -72,7 +73,7 @@ func diffLines(diffs []health.ConfigDiff) []diffLine {
 }
 
 // keyHeading names a key with its effect, and the first of its sources. Each node of a group may have its own.
-func keyHeading(k machineconfig.Key, setBy []string) string {
+func keyHeading(k compare.Key, setBy []string) string {
 	const named = 3
 	heading := k.String()
 	if effect := string(k.Effect); effect != "" {
@@ -82,7 +83,7 @@ func keyHeading(k machineconfig.Key, setBy []string) string {
 		if k.Needs != "" {
 			effect += ", needs " + k.Needs
 		}
-		if k.Reboot && k.Effect != machineconfig.EffectReboot {
+		if k.Reboot && k.Effect != compare.EffectReboot {
 			effect += ", needs a reboot"
 		}
 		heading += " (effect: " + effect + ")"

@@ -12,13 +12,13 @@ import (
 	"github.com/yuin/goldmark"
 
 	"github.com/talos-provision/provision/e2e/support/clitest"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/status/health"
 )
 
 func sysctlDiff(node, file string, lines ...string) health.ConfigDiff {
-	k := machineconfig.Key{Path: "machine.sysctls.a", Change: "changed", Effect: machineconfig.EffectNow}
-	return health.ConfigDiff{Node: node, Keys: []machineconfig.Key{k}, Changes: []machineconfig.Change{{Key: k, SetBy: []string{file}, Diff: lines}}}
+	k := compare.Key{Path: "machine.sysctls.a", Change: "changed", Effect: compare.EffectNow}
+	return health.ConfigDiff{Node: node, Keys: []compare.Key{k}, Changes: []compare.Change{{Key: k, SetBy: []string{file}, Diff: lines}}}
 }
 
 func TestNodesWithTheSameValuesArePrintedTogether(t *testing.T) {

@@ -1,6 +1,6 @@
 package reference
 
-import "github.com/talos-provision/provision/provisioner/machineconfig"
+import "github.com/talos-provision/provision/provisioner/machineconfig/compare"
 
 const effectsPage = `# Effects of config changes
 
@@ -31,5 +31,5 @@ const effectsPage = `# Effects of config changes
 
 // effects returns the page about the effect of each key of a machine config.
 func effects(string) ([]byte, error) {
-	return []byte(effectsPage + machineconfig.EffectTables()), nil
+	return []byte(effectsPage + compare.EffectTables()), nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -55,7 +56,7 @@ func (*Host) Fingerprint(g source.Generation, n inventory.Node) (string, error) 
 // AskedValues returns those values of a config change that the machine config of a node still has.
 func (h *Host) AskedValues(g source.Generation, n inventory.Node, values []string) ([]string, error) {
 	config, _, err := machineconfig.Source{Inventory: g.Folder, Registry: h.opts.Upgrades.Config.Registry}.Read(n)
-	return config.AsksFor(values), err
+	return compare.AsksFor(config, values), err
 }
 
 // guards returns what protects the working nodes of a generation from a reinstallation.

@@ -16,7 +16,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -28,7 +28,7 @@ type correction struct {
 	config  machineconfig.Config
 	changes string
 	reboots bool
-	drift   drift.Node
+	drift   compare.Node
 }
 
 // judgeCorrections compares the config of each node that the run would only wait for with that of the inventory.
@@ -104,7 +104,7 @@ func (pl *planner) judgeCorrection(ctx context.Context, p PlanNode, clusterIsNew
 	if isNew && mayHaveFile(ctx, admin, m.Host, etcdData) {
 		isNew = clusterIsNew()
 	}
-	found, err := drift.Of(ctx, admin, m.Host, p.node, p.config)
+	found, err := compare.OfNode(ctx, admin, m.Host, p.node, p.config)
 	switch {
 	case err != nil && isNew:
 		p.Warnings = append(p.Warnings, fmt.Sprintf("it keeps its machine config, which cannot be compared with the inventory: %v", err))
@@ -117,13 +117,13 @@ func (pl *planner) judgeCorrection(ctx context.Context, p PlanNode, clusterIsNew
 	return p
 }
 
-func (pl *planner) planCorrection(ctx context.Context, p PlanNode, found drift.Node) PlanNode {
+func (pl *planner) planCorrection(ctx context.Context, p PlanNode, found compare.Node) PlanNode {
 	if obstacle := findCorrectionObstacle(p, found); obstacle != "" {
 		f := held(api.CauseMachineConfig, "it has never been Ready, and its changed machine config needs a new installation: %s", obstacle)
 		f.Hint = "undo that change, or run `" + reinstallCommand(p.node, Request{}) + "`"
 		return p.refuse(f)
 	}
-	changes := machineconfig.Describe(found.Keys)
+	changes := compare.Describe(found.Keys)
 	changesImages := !maps.Equal(found.Active.Images(), p.config.Images())
 	if changesImages {
 		changes = append(changes, "the images of Kubernetes changed")
@@ -174,7 +174,7 @@ func planRetry(p PlanNode) PlanNode {
 func runsFromDisk(r talos.Running) bool { return r.SystemDisk != "" && r.Install.Done() }
 
 // findCorrectionObstacle says why a node cannot take a changed config, or returns "".
-func findCorrectionObstacle(p PlanNode, found drift.Node) string {
+func findCorrectionObstacle(p PlanNode, found compare.Node) string {
 	running := p.configured.Running
 	has := found.Active.Install()
 	wants := p.config.Install()

@@ -8,8 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/job/install/bootstrap"
 	kube "github.com/talos-provision/provision/provisioner/kubernetes"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/pending"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -18,15 +17,15 @@ import (
 // This file follows the table of effects for a correction, as a rollout does for a running node (I21).
 
 // notePending stores the keys of a correction that will have no effect yet, before it is sent (I8).
-func (db *diskBoot) notePending(found drift.Node, running talos.Running) error {
+func (db *diskBoot) notePending(found compare.Node, running talos.Running) error {
 	n := db.node
 	if !runsFromDisk(running) { // nothing has read the old values for good
 		return nil
 	}
 
 	hasNoEtcd := n.env.knowsNoEtcd(n.Cluster)
-	isUnread := func(k machineconfig.Key) bool {
-		needsKubelet := k.Effect == machineconfig.EffectRegistration || k.Effect == machineconfig.EffectPods
+	isUnread := func(k compare.Key) bool {
+		needsKubelet := k.Effect == compare.EffectRegistration || k.Effect == compare.EffectPods
 
 		return k.ChangesManifests() && hasNoEtcd || needsKubelet && !running.Kubernetes.Registered
 	}
@@ -86,7 +85,7 @@ func (ms *manifestSync) sync(ctx context.Context, host string, running talos.Run
 	ms.isDone = true
 	ms.obstacle = ""
 
-	if err := ledger.End(machineconfig.EffectManifests, pending.Installation(running)); err != nil {
+	if err := ledger.End(compare.EffectManifests, pending.Installation(running)); err != nil {
 		return storeError(err)
 	}
 

@@ -11,7 +11,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 )
 
 // judgeConfig compares the config that a node is to be installed with, its past and its NICs. It refuses one that has lost
@@ -20,15 +20,15 @@ func (pl *planner) judgeConfig(ctx context.Context, p PlanNode, m *observation.M
 	if p.Action != api.ActionInstall && p.Action != api.ActionConfigure || p.config.Data() == nil {
 		return p
 	}
-	var found drift.Node
+	var found compare.Node
 	_, was := path.Split(p.Was)
 	err := p.config.Lacks(p.node, machineconfig.Config{}, was)
 	if err == nil && p.Reinstall && m.System == observation.Configured {
-		found, err = drift.Of(ctx, pl.env.adminOf(p.node), m.Host, p.node, p.config)
+		found, err = compare.OfNode(ctx, pl.env.adminOf(p.node), m.Host, p.node, p.config)
 	}
 	keys := make([]string, 0, len(found.Keys))
 	for _, k := range found.Keys {
-		if k.Path != drift.Unstored.Path {
+		if k.Path != compare.Unstored.Path {
 			keys = append(keys, k.String())
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	health "github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -23,13 +24,13 @@ import (
 // in a rotation, or behind them after one.
 func (p PlanNode) withSecrets(running runningSecrets) PlanNode {
 	subject := advice.Subject{Cluster: p.node.Cluster}
-	admits := func(config machineconfig.Config) bool { return p.config.JoinObstacle(config) == "" }
+	admits := func(config machineconfig.Config) bool { return compare.JoinObstacle(p.config, config) == "" }
 	switch {
 	case !p.getsConfig(), slices.ContainsFunc(running.configs, admits):
 		return p
 	case len(running.configs) > 0:
-		f := held(api.CauseMachineConfig, "it must not join, because its machine config has a different %s than the control planes run", p.config.JoinObstacle(running.configs[0]))
-		if running.configs[0].RotatedSince(p.config) {
+		f := held(api.CauseMachineConfig, "it must not join, because its machine config has a different %s than the control planes run", compare.JoinObstacle(p.config, running.configs[0]))
+		if compare.RotatedSince(running.configs[0], p.config) {
 			return p.refuseConfig(f, health.RotatedSecretsHint.For(subject))
 		}
 		return p.refuseConfig(f, advice.Format("pull if this checkout is outdated; if a rotation is unfinished, %s continues it, and --revert takes it back; otherwise fix its secretsBundle or its patches", advice.Rotate.OnCluster()).For(subject))

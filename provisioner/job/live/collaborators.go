@@ -9,7 +9,7 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
@@ -19,7 +19,7 @@ import (
 // Talos has every call that a job makes to the nodes of a cluster. talos.Admin implements it.
 type Talos interface {
 	observation.Admin
-	drift.Reader
+	compare.Reader
 	preflight.DiskClient
 	preflight.DiskResetter
 	preflight.EtcdRemover

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -104,29 +104,29 @@ func TestI21ATrialFailsIfTheNodeLosesWhatItCouldDoBefore(t *testing.T) {
 	before := func(moment) bool { return true }
 	briefly := func(at moment) bool { return at.changed && at.since <= time.Minute }
 	for name, tc := range map[string]struct {
-		observer     machineconfig.Observer
+		observer     compare.Observer
 		probe        string
 		fails        func(moment) bool
 		undone, says string
 	}{
-		"a wrong mirror":           {machineconfig.ObservePull, "registry.example", after, "it can no longer pull from registry.example: refused", ""},
-		"a registry that was down": {machineconfig.ObservePull, "registry.example", before, "", "not verified: it cannot pull from registry.example before the change"},
-		"one failed pull":          {machineconfig.ObservePull, "registry.example", briefly, "", ""},
-		"a dead resolver":          {machineconfig.ObserveResolver, "resolver", after, "it can no longer resolve names", ""},
-		"a resolver that was dead": {machineconfig.ObserveResolver, "resolver", before, "", "not verified: it cannot resolve names"},
-		"a kubelet without TLS":    {machineconfig.ObserveKubelet, "kubelet", after, "it can no longer serve its kubelet API", ""},
-		"a slow approver":          {machineconfig.ObserveKubelet, "kubelet", func(at moment) bool { return at.changed && at.since < 2*time.Minute }, "", ""},
-		"a wrong gateway":          {machineconfig.ObserveAddresses, "resolver", after, "it can no longer resolve names", ""},
-		"no pod starts":            {machineconfig.NotVerified, "pod", after, "it can no longer start a pod: no sandbox: pull [hidden]", ""},
-		"no pod started before":    {machineconfig.NotVerified, "pod", before, "", "not verified: it cannot start a pod"},
-		"a broken pod network":     {machineconfig.NotVerified, "traffic", after, "it can no longer pass traffic to a pod", ""},
-		"a network policy":         {machineconfig.NotVerified, "traffic", before, "", "not verified: it cannot pass traffic"},
-		"a slow CNI":               {machineconfig.NotVerified, "pod", briefly, "", ""},
-		"new pressure":             {machineconfig.NotVerified, "pressure", after, "DiskPressure", ""},
-		"old pressure":             {machineconfig.NotVerified, "pressure", before, "", "not verified: it cannot keep its pods"},
-		"a new eviction":           {machineconfig.NotVerified, "eviction", after, "default/web", ""},
-		"an old eviction":          {machineconfig.NotVerified, "eviction", before, "", ""},
-		"another key":              {machineconfig.NotVerified, "registry.example", after, "", ""},
+		"a wrong mirror":           {compare.ObservePull, "registry.example", after, "it can no longer pull from registry.example: refused", ""},
+		"a registry that was down": {compare.ObservePull, "registry.example", before, "", "not verified: it cannot pull from registry.example before the change"},
+		"one failed pull":          {compare.ObservePull, "registry.example", briefly, "", ""},
+		"a dead resolver":          {compare.ObserveResolver, "resolver", after, "it can no longer resolve names", ""},
+		"a resolver that was dead": {compare.ObserveResolver, "resolver", before, "", "not verified: it cannot resolve names"},
+		"a kubelet without TLS":    {compare.ObserveKubelet, "kubelet", after, "it can no longer serve its kubelet API", ""},
+		"a slow approver":          {compare.ObserveKubelet, "kubelet", func(at moment) bool { return at.changed && at.since < 2*time.Minute }, "", ""},
+		"a wrong gateway":          {compare.ObserveAddresses, "resolver", after, "it can no longer resolve names", ""},
+		"no pod starts":            {compare.NotVerified, "pod", after, "it can no longer start a pod: no sandbox: pull [hidden]", ""},
+		"no pod started before":    {compare.NotVerified, "pod", before, "", "not verified: it cannot start a pod"},
+		"a broken pod network":     {compare.NotVerified, "traffic", after, "it can no longer pass traffic to a pod", ""},
+		"a network policy":         {compare.NotVerified, "traffic", before, "", "not verified: it cannot pass traffic"},
+		"a slow CNI":               {compare.NotVerified, "pod", briefly, "", ""},
+		"new pressure":             {compare.NotVerified, "pressure", after, "DiskPressure", ""},
+		"old pressure":             {compare.NotVerified, "pressure", before, "", "not verified: it cannot keep its pods"},
+		"a new eviction":           {compare.NotVerified, "eviction", after, "default/web", ""},
+		"an old eviction":          {compare.NotVerified, "eviction", before, "", ""},
+		"another key":              {compare.NotVerified, "registry.example", after, "", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -154,7 +154,7 @@ func TestAStagedConfigIsProbedAfterTheReboot(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 3, 1, "v1.13.4")
 			o := w.options("v1.13.4")
-			x := observe(w, &o, machineconfig.ObserveKubelet)
+			x := observe(w, &o, compare.ObserveKubelet)
 			x.wanted, x.fails = modelConfig{late: "new"}, func(probe string, at moment) bool { return probe == "kubelet" && at.changed && at.since < outage }
 			if _, err := x.run(o); !fails {
 				x.wantKept(err)
@@ -171,7 +171,7 @@ func TestI21ATrialWaitsForTheDiagnosticsOfAKubeletThatCannotBeProbed(t *testing.
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 2, "v1.13.4")
 		o := w.options("v1.13.4")
-		x := observe(w, &o, machineconfig.ObserveKubelet)
+		x := observe(w, &o, compare.ObserveKubelet)
 		x.fails = func(probe string, _ moment) bool { return probe == "kubelet" }
 		x.reports = func(at moment, r *talos.Running) {
 			if at.changed && at.since >= 3*time.Minute {
@@ -221,7 +221,7 @@ func TestARollbackNamesTheObjectsThatTheFailedConfigHasCreated(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 1, 0, "v1.13.4")
 			o := w.options("v1.13.4")
-			x := observe(w, &o, machineconfig.ObserveManifests)
+			x := observe(w, &o, compare.ObserveManifests)
 			x.fails = func(_ string, at moment) bool { return unread && !at.changed }
 			x.reports = func(at moment, r *talos.Running) { r.Ready = !at.changed }
 			result, err := x.run(o)
@@ -242,9 +242,9 @@ func findingOf(plan rollout.Plan, code finding.Code) finding.Finding {
 
 func TestI21ThePlanSaysWhatIsNotVerifiedAndWhatComesTooLate(t *testing.T) {
 	t.Parallel()
-	for code, observers := range map[finding.Code][]machineconfig.Observer{
-		finding.CodeNotVerified: {machineconfig.NotVerified, machineconfig.ObserveKubelet},
-		finding.CodeTwoCommits:  {machineconfig.ObserveManifests, machineconfig.ObserveKubelet},
+	for code, observers := range map[finding.Code][]compare.Observer{
+		finding.CodeNotVerified: {compare.NotVerified, compare.ObserveKubelet},
+		finding.CodeTwoCommits:  {compare.ObserveManifests, compare.ObserveKubelet},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 1, 2, "v1.13.4")

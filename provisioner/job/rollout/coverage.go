@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
@@ -116,7 +116,7 @@ func (n *node) noteCoverage(ctx context.Context) {
 func (n *node) findRaisedMTU(ctx context.Context) (largest uint32) {
 	const ethernetMTU = 1500
 
-	if n.trial == nil || n.probes == nil || !n.probes.uses(machineconfig.ObserveTraffic) {
+	if n.trial == nil || n.probes == nil || !n.probes.uses(compare.ObserveTraffic) {
 		return 0
 	}
 

@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 )
 
 // migrated is the version contract of a node whose config uses documents.
@@ -46,7 +47,7 @@ func (c spelledConfigs) Drift(ctx context.Context, node, host, digest string) ro
 	if !known {
 		running, errRunning := spellConfig("another", c.written)
 		wanted, errWanted := spellConfig(c.wanted.live, c.written)
-		compared, err := machineconfig.Compare(running, wanted)
+		compared, err := compare.Configs(running, wanted)
 		if err := errors.Join(errRunning, errWanted, err); err != nil {
 			c.t.Error(err)
 		}

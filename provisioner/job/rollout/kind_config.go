@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -37,7 +37,7 @@ type Drift struct {
 	// Quick is true if they restart nothing and leave the network alone. RaisesEtcdQuota is true if they give etcd more room.
 	Quick, RaisesEtcdQuota bool
 	// Observers has the paths of the keys by what verifies their effect.
-	Observers map[machineconfig.Observer][]string
+	Observers map[compare.Observer][]string
 	// Digest names the wanted config.
 	Digest string
 	// Values has the fingerprints of what the change sets and removes, separated by spaces.
@@ -51,7 +51,7 @@ type Drift struct {
 	// Findings say why the node must not get the config, or why it could not be compared.
 	Findings []finding.Finding
 	// Pending are the keys that it has, but that have had no effect yet. Manifests is true if the run must apply them because of it.
-	Pending   []machineconfig.Pending
+	Pending   []compare.Pending
 	Manifests bool
 	// ManifestsUnconfirmed is true if a manifest step has begun to apply them, and has failed or was interrupted.
 	ManifestsUnconfirmed bool

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 )
@@ -31,9 +31,9 @@ func breakingFindings(plan Plan) []finding.Finding {
 		switch nodes := refused[name]; len(nodes) {
 		case 0:
 		case 1:
-			harms = append(harms, fmt.Sprintf("%s on %s (%s)", name, nodes[0], machineconfig.Harm(name)))
+			harms = append(harms, fmt.Sprintf("%s on %s (%s)", name, nodes[0], compare.Harm(name)))
 		default:
-			harms = append(harms, fmt.Sprintf("%s on %s and %d more (%s)", name, nodes[0], len(nodes)-1, machineconfig.Harm(name)))
+			harms = append(harms, fmt.Sprintf("%s on %s and %d more (%s)", name, nodes[0], len(nodes)-1, compare.Harm(name)))
 		}
 	}
 	if len(harms) == 0 {

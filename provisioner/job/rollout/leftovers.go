@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -31,7 +31,7 @@ func (n *node) describeKeptSettings(ctx context.Context, host string) string {
 	kept := n.r.o.Configs.ListKeptKeys(n.record.Node)
 
 	for _, key := range n.r.o.Configs.Drift(ctx, n.record.Node, host, n.record.Target.String()).Pending {
-		if key.Effect == machineconfig.EffectReboot {
+		if key.Effect == compare.EffectReboot {
 			kept = append(kept, key.Path)
 		}
 	}

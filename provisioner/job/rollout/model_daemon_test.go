@@ -20,6 +20,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
@@ -174,7 +175,7 @@ func (*site) AskedValues(_ source.Generation, n inventory.Node, values []string)
 		if late, isLate := strings.CutPrefix(v, "late="); isLate {
 			return late != wanted.late
 		}
-		return len(config.AsksFor([]string{v})) == 0
+		return len(compare.AsksFor(config, []string{v})) == 0
 	}), err
 }
 

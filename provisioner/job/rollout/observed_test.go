@@ -9,7 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -24,7 +24,7 @@ type moment struct {
 // observed is a watched world whose nodes report their controllers and diagnostics, and respond to probes.
 type observed struct {
 	*watched
-	observers []machineconfig.Observer
+	observers []compare.Observer
 	quick     bool
 	reports   func(moment, *talos.Running)
 	// fails says whether a probe does: "registry.example", "resolver", "kubelet", "pod", "traffic", "pressure", "eviction", "lease", "mirror" or "manifests".
@@ -32,7 +32,7 @@ type observed struct {
 	fails func(probe string, at moment) bool
 }
 
-func observe(w *world, o *rollout.Options, observers ...machineconfig.Observer) *observed {
+func observe(w *world, o *rollout.Options, observers ...compare.Observer) *observed {
 	x := &observed{watched: watch(w, o), observers: observers, reports: func(moment, *talos.Running) {}, fails: func(string, moment) bool { return false }}
 	o.Talos, o.Configs, o.Kubernetes = x, x, observedKube{kube{w}, x}
 	return x
@@ -56,7 +56,7 @@ func (x *observed) Inspect(ctx context.Context, host string) talos.Running {
 
 func (x *observed) Drift(ctx context.Context, node, host, version string) rollout.Drift {
 	d := x.configs.Drift(ctx, node, host, version)
-	d.Quick, d.Observers = x.quick && d.Live, map[machineconfig.Observer][]string{}
+	d.Quick, d.Observers = x.quick && d.Live, map[compare.Observer][]string{}
 	for _, observer := range x.observers {
 		d.Observers[observer] = []string{fmt.Sprint("key of ", observer)}
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/inventory/schematic"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -44,7 +44,7 @@ type PlanNode struct {
 	// Values are those of Drift.
 	Values string `json:"-"`
 	// Pending are the keys that it has already, but that have had no effect yet.
-	Pending []machineconfig.Pending `json:"pending,omitempty"`
+	Pending []compare.Pending `json:"pending,omitempty"`
 	// Schematic is the one that runs. TargetSchematic is the one that will run.
 	Schematic       string `json:"schematic"`
 	TargetSchematic string `json:"targetSchematic"`

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 )
 
 // Nodes share the pod network. A change on one can cut off another, and applications lose requests for as long as that lasts.
@@ -78,7 +78,7 @@ func (n *node) watchPodNetwork(ctx context.Context, host string) (problem string
 		return "", false
 	case n.trial.mayEndEarly && !n.trial.hasEvidence: // all probes follow within seconds
 		return "", false
-	case p.uses(machineconfig.ObserveAddresses): // a CNI gets the whole probation to follow a new address
+	case p.uses(compare.ObserveAddresses): // a CNI gets the whole probation to follow a new address
 		return "", false
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call) // nothing else watches the node meanwhile

@@ -13,7 +13,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -42,7 +42,7 @@ const probePatience = 6
 
 // probes are the active checks of one change on one node.
 type probes struct {
-	observers []machineconfig.Observer
+	observers []compare.Observer
 	timeout   time.Duration
 	// passed are the probes that passed before the change.
 	passed []string
@@ -72,7 +72,7 @@ type probeResult struct {
 	err  error
 }
 
-func (p *probes) uses(observer machineconfig.Observer) bool {
+func (p *probes) uses(observer compare.Observer) bool {
 	return p != nil && slices.Contains(p.observers, observer)
 }
 
@@ -105,7 +105,7 @@ func (n *node) probeBefore(ctx context.Context, d Drift) error {
 	}
 	var unverified []string
 	names := []string{probeResolve, probeKubelet, probeEvictions}
-	if p.uses(machineconfig.ObservePull) || p.uses(machineconfig.ObserveResolver) { // the probe pod only needs one registry
+	if p.uses(compare.ObservePull) || p.uses(compare.ObserveResolver) { // the probe pod only needs one registry
 		names = append(names, probePull)
 	}
 	switch atStart := n.r.passedAtStart[n.record.Node]; {
@@ -115,7 +115,7 @@ func (n *node) probeBefore(ctx context.Context, d Drift) error {
 		p.passed = slices.Clone(atStart)
 	default:
 		names = append(names, probePod)
-		if p.uses(machineconfig.ObserveTraffic) {
+		if p.uses(compare.ObserveTraffic) {
 			names = append(names, probePeer, probePort)
 		}
 	}
@@ -197,7 +197,7 @@ func (n *node) pullFromRegistries(ctx context.Context, host string) (results []p
 
 func (n *node) resolveName(ctx context.Context, host string) error {
 	timeout := n.probes.timeout
-	if !n.probes.hasPassed(probeResolve) && !n.probes.uses(machineconfig.ObserveResolver) {
+	if !n.probes.hasPassed(probeResolve) && !n.probes.uses(compare.ObserveResolver) {
 		timeout = n.r.o.Timeouts.Call / 3 // a site without a name server waits this long for every node
 	}
 	return n.r.o.Talos.ProbeResolver(ctx, host, timeout)
@@ -265,13 +265,13 @@ func (n *node) brokenProbe(ctx context.Context, host string) (problem string, fi
 	p.lastLoss = loss
 	p.failingSince = cmp.Or(p.failingSince, began)
 	lasts := began.Sub(p.failingSince) >= probePatience*n.r.o.Timeouts.Poll
-	awaitsApprover := loss.name == probeKubelet && (p.uses(machineconfig.ObserveKubelet) || p.uses(machineconfig.ObserveAddresses))
+	awaitsApprover := loss.name == probeKubelet && (p.uses(compare.ObserveKubelet) || p.uses(compare.ObserveAddresses))
 	return loss.describeLoss(), lasts && !awaitsApprover
 }
 
 // awaitsDiagnostics reports whether only Talos' diagnostics can tell that the restarted kubelet serves its API.
 func (n *node) awaitsDiagnostics() bool {
-	return n.probes.uses(machineconfig.ObserveKubelet) && !n.probes.hasPassed(probeKubelet) && !n.record.Repair
+	return n.probes.uses(compare.ObserveKubelet) && !n.probes.hasPassed(probeKubelet) && !n.record.Repair
 }
 
 // isProbed is false for tasks that leave the work of their node alone, and for an API server, whose node has a further task.
@@ -295,7 +295,7 @@ func (n *node) recordProbes(ctx context.Context) error {
 	case r.Component == componentStaged:
 		drift = n.r.o.Configs.Drift(ctx, r.Node, r.Host, r.Target.String())
 	case r.Component == ComponentManifests && n.r.o.Software.kind().Configures: // they have kube-proxy and the CNI
-		drift.Observers = map[machineconfig.Observer][]string{machineconfig.ObserveTraffic: nil}
+		drift.Observers = map[compare.Observer][]string{compare.ObserveTraffic: nil}
 	}
 	if err := n.probeBefore(ctx, drift); err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -30,7 +30,7 @@ type network struct {
 func newNetwork(t *testing.T) (*network, rollout.Options) {
 	d, o := newDatabase(t)
 	d.x.wanted.late = ""
-	d.x.observers = []machineconfig.Observer{machineconfig.ObserveTraffic}
+	d.x.observers = []compare.Observer{compare.ObserveTraffic}
 
 	for _, b := range d.controlPlanes() {
 		b.k.Labels = map[string]string{constants.LabelNodeRoleControlPlane: ""}
@@ -275,7 +275,7 @@ func TestTheProbesKeepTheNamesThatRecordsStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, o := newNetwork(t)
 		n.x.wanted.late = "new"
-		n.x.observers = append(n.x.observers, machineconfig.ObservePull)
+		n.x.observers = append(n.x.observers, compare.ObservePull)
 		n.ports = []workloads.Port{{Number: 30080, Owner: "Service shop/web", IsNodePort: true}}
 
 		_, _, err := applyPlan(n.world, o)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -119,7 +119,7 @@ func (r Record) isUnconfirmed(seen talos.Running) bool {
 // correctsManifests is true for every control plane, because they all had the config before its manifests could fail.
 func (m Machine) correctsManifests() bool {
 	d := m.Drift
-	return d.ManifestsUnconfirmed && len(d.Observers[machineconfig.ObserveManifests]) > 0 && !d.Reboot && !m.InFlight
+	return d.ManifestsUnconfirmed && len(d.Observers[compare.ObserveManifests]) > 0 && !d.Reboot && !m.InFlight
 }
 
 // isRequestedRepair is for the only node that a rollout changes. Without a record, only a person can know the cure. A node

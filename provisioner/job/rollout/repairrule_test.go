@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -139,7 +139,7 @@ func TestI24TheRevertOfFailedManifestsPassesTheHealthGate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3, 2, "v1.13.4")
 		o := w.options("v1.13.4")
-		m := &badManifests{observed: observe(w, &o, machineconfig.ObserveManifests)}
+		m := &badManifests{observed: observe(w, &o, compare.ObserveManifests)}
 		o.Talos, o.Configs, o.ManifestStep = m, m, m
 		if _, _, err := applyPlan(w, o); !errors.Is(err, rollout.ErrFailed) {
 			t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -344,7 +344,7 @@ func TestAPodThatWaitsForThePortOfItsPredecessorIsNotBlamedOnTheConfig(t *testin
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 1, 0, "v1.13.4")
 			o := w.options("v1.13.4")
-			x := observe(w, &o, machineconfig.ObserveKubelet)
+			x := observe(w, &o, compare.ObserveKubelet)
 			x.report = func(_ *box, trying bool, since time.Duration) talos.Effects {
 				api := talos.PodEffect{Containers: "old", Ready: true}
 				if trying {
@@ -384,7 +384,7 @@ func TestARollbackEndsOnlyWhenTheNodeObjectIsReadyAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 0, "v1.13.4")
 		o := w.options("v1.13.4")
-		x := observe(w, &o, machineconfig.ObserveKubelet)
+		x := observe(w, &o, compare.ObserveKubelet)
 		var ready time.Time
 		o.Kubernetes = lateLeases{unprobed{o.Kubernetes}, &ready}
 		x.report = func(_ *box, trying bool, since time.Duration) talos.Effects {

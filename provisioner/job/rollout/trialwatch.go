@@ -12,7 +12,7 @@ import (
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -90,7 +90,7 @@ func watching(step handler) handler {
 		case r.Role == ControlPlane && drift.RestartsAPI, n.awaitsDiagnostics():
 			t.length *= restartingAPI
 		}
-		if t.changesManifests = n.record.Role == ControlPlane && n.probes.uses(machineconfig.ObserveManifests); t.changesManifests {
+		if t.changesManifests = n.record.Role == ControlPlane && n.probes.uses(compare.ObserveManifests); t.changesManifests {
 			t.objects, t.objectsKnown = n.manifestObjects(ctx, n.record.Host)
 		}
 		began := time.Now()
@@ -116,7 +116,7 @@ func watching(step handler) handler {
 		if err != nil {
 			return transition{}, cmp.Or(ctx.Err(), Failure(VerdictConfig, "read its state before try mode: %w", err))
 		}
-		if n.probes.uses(machineconfig.ObserveKubelet) {
+		if n.probes.uses(compare.ObserveKubelet) {
 			t.overlap = time.Now().Add(min(podOverlap, t.length/4))
 		}
 		n.trial, t.serving = t, t.before.Pods[apiServerPod].Containers

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/derive"
 	"github.com/talos-provision/provision/provisioner/setup/layout"
 )
 
@@ -52,7 +53,7 @@ func (o Options) patches() (entries []string) {
 		}
 		switch {
 		case slices.ContainsFunc([]string{"all", layout.ControlPlane, "control-plane", layout.Worker, "node"}, isFolder):
-			for i, folder := range machineconfig.PatchFolders() {
+			for i, folder := range derive.PatchFolders() {
 				if i > 0 || isFolder(folder) { // only a folder that is named after a value need not exist
 					entries = append(entries, path+"/"+folder)
 				}
@@ -66,8 +67,8 @@ func (o Options) patches() (entries []string) {
 	return entries
 }
 
-func (o Options) given() (g machineconfig.Given, err error) {
-	g = machineconfig.Given{VersionContract: o.VersionContract, Secret: o.Secret, Plain: o.Plain}
+func (o Options) given() (g derive.Given, err error) {
+	g = derive.Given{VersionContract: o.VersionContract, Secret: o.Secret, Plain: o.Plain}
 	here, err := os.Getwd()
 	if err != nil {
 		return g, err

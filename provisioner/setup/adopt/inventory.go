@@ -11,7 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/derive"
 	"github.com/talos-provision/provision/provisioner/setup/discovery"
 	"github.com/talos-provision/provision/provisioner/setup/layout"
 )
@@ -28,7 +28,7 @@ type editor struct {
 
 // prepare gives each member its file, address and identity. It returns the members with the values that templates
 // are going to see, which may come from files that exist.
-func (e *editor) prepare(members []*member) ([]machineconfig.RunningNode, error) {
+func (e *editor) prepare(members []*member) ([]derive.RunningNode, error) {
 	if err := e.findFiles(members); err != nil {
 		return nil, err
 	}
@@ -44,7 +44,7 @@ func (e *editor) prepare(members []*member) ([]machineconfig.RunningNode, error)
 		e.set(e.has[i].File, "install", "false")
 	}
 	patches := e.options.patches()
-	for _, folder := range machineconfig.PatchFolders() {
+	for _, folder := range derive.PatchFolders() {
 		patches = append(patches, e.options.Configs+"/"+folder)
 	}
 	if err := e.setReference("configPatches", patches...); err != nil {
@@ -54,18 +54,18 @@ func (e *editor) prepare(members []*member) ([]machineconfig.RunningNode, error)
 	if err != nil {
 		return nil, err
 	}
-	running, vip := make([]machineconfig.RunningNode, 0, len(members)), sharedVIP(members)
+	running, vip := make([]derive.RunningNode, 0, len(members)), sharedVIP(members)
 	for i, n := range e.membersIn(tree) {
 		m := members[i]
 		n.TalosVersion, n.KubernetesVersion, n.SchematicID, n.SecureBoot = m.Version, m.kubernetes, m.Schematic, m.secureBoot
 		n.Arch, n.VIP, n.NodeID, n.Talosconfig = m.platform.Arch, vip, m.Facts.NodeID, ""
-		running = append(running, machineconfig.RunningNode{Config: m.config, Node: e.withRegistry(withBoot(n, m), m)})
+		running = append(running, derive.RunningNode{Config: m.config, Node: e.withRegistry(withBoot(n, m), m)})
 	}
 	return running, nil
 }
 
 // describe makes the changes of the inventory, and returns the members as it would then have them.
-func (e *editor) describe(derived machineconfig.Derivation) ([]inventory.Node, error) {
+func (e *editor) describe(derived derive.Derivation) ([]inventory.Node, error) {
 	wanted := make([]inventory.Node, 0, len(derived.Nodes))
 	for _, r := range derived.Nodes {
 		wanted = append(wanted, r.Node)

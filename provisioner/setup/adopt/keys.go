@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/derive"
 	"github.com/talos-provision/provision/provisioner/setup/discovery"
 	"github.com/talos-provision/provision/provisioner/setup/layout"
 )
@@ -54,7 +54,7 @@ var keys = []key{
 	{"talosconfig", ifAll, func(n inventory.Node) string { return n.Talosconfig }},
 	{"networkFrom", withLinks, func(n inventory.Node) string { return n.NetworkFrom }},
 	{"labels." + layout.RoleLabel, never, inventory.Node.MachineType},
-	{"labels." + machineconfig.AutoHostnameLabel, never, func(n inventory.Node) string { return n.Labels[machineconfig.AutoHostnameLabel] }},
+	{"labels." + derive.AutoHostnameLabel, never, func(n inventory.Node) string { return n.Labels[derive.AutoHostnameLabel] }},
 }
 
 // pinned are written even if the root has the same value, which may change for another cluster's sake.

@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/derive"
 	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 	"github.com/talos-provision/provision/provisioner/setup/discovery"
 	"github.com/talos-provision/provision/provisioner/setup/protection"
@@ -71,7 +72,7 @@ type Node struct {
 
 // Override is a value of the operator's that some nodes do not get.
 type Override struct {
-	machineconfig.Override
+	derive.Override
 	Nodes []string `json:"nodes"`
 }
 
@@ -154,7 +155,7 @@ func (p *Plan) noteOddities(m *member) {
 }
 
 // try generates each node's config from the files as they are going to be, encrypted or not.
-func (p *Plan) try(nodes []inventory.Node, running []machineconfig.RunningNode) error {
+func (p *Plan) try(nodes []inventory.Node, running []derive.RunningNode) error {
 	dir, err := filepath.Abs(p.options.Inventory)
 	if err != nil {
 		return err
@@ -167,7 +168,7 @@ func (p *Plan) try(nodes []inventory.Node, running []machineconfig.RunningNode) 
 		}
 		files[path] = f.data
 	}
-	paths, listed := slices.Collect(maps.Keys(files)), map[machineconfig.Override]int{}
+	paths, listed := slices.Collect(maps.Keys(files)), map[derive.Override]int{}
 	for i, n := range nodes {
 		config, findings, err := machineconfig.Source{Inventory: dir, Registry: p.options.Registry}.Preview(n, files)
 		if err == nil {
@@ -177,7 +178,7 @@ func (p *Plan) try(nodes []inventory.Node, running []machineconfig.RunningNode) 
 			return refuse("%w", err)
 		}
 		p.Findings = append(p.Findings, findings...)
-		for _, o := range config.OverriddenBy(n, paths) {
+		for _, o := range derive.OverriddenBy(config, n, paths) {
 			if _, known := listed[o]; !known {
 				listed[o], p.Overrides = len(p.Overrides), append(p.Overrides, Override{Override: o})
 			}

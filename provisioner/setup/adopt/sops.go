@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/derive"
 	"github.com/talos-provision/provision/provisioner/setup/protection"
 	"github.com/talos-provision/provision/provisioner/setup/sops"
 )
 
 // protect adds the files of the configs, and encrypts those with secrets where sops has a rule.
-func (p *Plan) protect(ctx context.Context, files []machineconfig.DerivedFile) error {
+func (p *Plan) protect(ctx context.Context, files []derive.DerivedFile) error {
 	dir, err := filepath.Abs(p.options.Configs)
 	if err != nil {
 		return err

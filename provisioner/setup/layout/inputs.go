@@ -14,6 +14,7 @@ import (
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/derive"
 	"github.com/talos-provision/provision/provisioner/machineconfig/patches"
 	"github.com/talos-provision/provision/provisioner/setup/fileset"
 )
@@ -127,7 +128,7 @@ func (in *Inputs) References(file string) References {
 	if r.SecretsBundle == "" {
 		r.SecretsBundle = writtenIn(file, in.bundle.path)
 	}
-	for _, folder := range machineconfig.PatchFolders() {
+	for _, folder := range derive.PatchFolders() {
 		r.ConfigPatches = append(r.ConfigPatches, writtenIn(file, in.path(folder))+"/")
 	}
 	return r

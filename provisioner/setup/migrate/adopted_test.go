@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/derive"
 )
 
 func TestTheTemplatesOfAnAdoptedClusterAreMigrated(t *testing.T) {
@@ -39,11 +40,11 @@ func TestTheTemplatesOfAnAdoptedClusterAreMigrated(t *testing.T) {
 // adopt returns the repository that `cluster adopt` writes if the nodes of a site run some configs.
 func (s site) adopt(configs map[string][]byte) site {
 	s.t.Helper()
-	running := make([]machineconfig.RunningNode, 0, len(configs))
+	running := make([]derive.RunningNode, 0, len(configs))
 	for _, n := range s.nodes() {
-		running = append(running, machineconfig.RunningNode{Node: n, Config: must(machineconfig.Parse(configs[n.ID()]))})
+		running = append(running, derive.RunningNode{Node: n, Config: must(machineconfig.Parse(configs[n.ID()]))})
 	}
-	d, err := machineconfig.Derive(running)
+	d, err := derive.Patches(running)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -58,8 +59,8 @@ func (s site) adopt(configs map[string][]byte) site {
 	}
 	for _, r := range d.Nodes {
 		file := "nodes/" + r.Node.File
-		if label := r.Node.Labels[machineconfig.AutoHostnameLabel]; label != "" {
-			tree[file] = strings.Replace(tree[file], "}", ", "+machineconfig.AutoHostnameLabel+": "+label+"}", 1)
+		if label := r.Node.Labels[derive.AutoHostnameLabel]; label != "" {
+			tree[file] = strings.Replace(tree[file], "}", ", "+derive.AutoHostnameLabel+": "+label+"}", 1)
 		}
 		tree[file] += "networkFrom: patches\nclusterEndpoint: " + r.Node.ClusterEndpoint + "\ninstallDisk: " + cmp.Or(r.Node.InstallDisk, "null") + "\n"
 	}

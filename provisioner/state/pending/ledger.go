@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/state/record"
 )
 
@@ -26,7 +26,7 @@ func Load(s State) (Book, error) {
 	for installation, keys := range stored {
 		for _, k := range keys {
 			book[installation] = append(book[installation], Entry{
-				Path: k.Path, Effect: machineconfig.Effect(k.Effect), Was: k.Was, Talos: k.Talos, Run: k.Run, Boot: k.Boot, Marks: k.Marks, Restarts: k.Restarts,
+				Path: k.Path, Effect: compare.Effect(k.Effect), Was: k.Was, Talos: k.Talos, Run: k.Run, Boot: k.Boot, Marks: k.Marks, Restarts: k.Restarts,
 				Link: k.Link, MTU: k.MTU,
 			})
 		}
@@ -55,9 +55,9 @@ func (l *Ledger) Book() Book {
 }
 
 // Add must be called before a node is sent a config in which some keys differ (I8).
-func (l *Ledger) Add(n Node, keys []machineconfig.Key, run string) error {
+func (l *Ledger) Add(n Node, keys []compare.Key, run string) error {
 	installation := Installation(n.Running)
-	if slices.ContainsFunc(keys, func(k machineconfig.Key) bool { return k.Path == "machine.token" }) {
+	if slices.ContainsFunc(keys, func(k compare.Key) bool { return k.Path == "machine.token" }) {
 		if err := l.update([]string{installation}, n.beforeNewToken); err != nil {
 			return err
 		}
@@ -75,7 +75,7 @@ func (l *Ledger) Add(n Node, keys []machineconfig.Key, run string) error {
 }
 
 // Begin must be called before an effect is brought about in several steps. From then on, a revert does not end the keys.
-func (l *Ledger) Begin(effect machineconfig.Effect, installations ...string) error {
+func (l *Ledger) Begin(effect compare.Effect, installations ...string) error {
 	return l.update(installations, func(entries []Entry) []Entry {
 		for i := range entries {
 			if entries[i].Effect == effect {
@@ -87,7 +87,7 @@ func (l *Ledger) Begin(effect machineconfig.Effect, installations ...string) err
 }
 
 // End says that an effect was observed.
-func (l *Ledger) End(effect machineconfig.Effect, installations ...string) error {
+func (l *Ledger) End(effect compare.Effect, installations ...string) error {
 	return l.update(installations, func(entries []Entry) []Entry {
 		return slices.DeleteFunc(entries, func(e Entry) bool { return e.Effect == effect })
 	})

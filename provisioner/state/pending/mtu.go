@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 )
 
 // When its timer rolls back a config that added an MTU, Talos leaves that MTU in the kernel. No config shows it, and a link's
@@ -32,7 +32,7 @@ func (l *Ledger) addLinks(n Node, run string) error {
 			}
 
 			entries = append(entries, Entry{
-				Path: "the MTU of " + link, Effect: machineconfig.EffectReboot,
+				Path: "the MTU of " + link, Effect: compare.EffectReboot,
 				Talos: n.talos(), Run: run, Boot: n.Running.BootID,
 				Link: link, MTU: mtus[link],
 			})

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 )
 
 // newJumboLab returns a node that has been sent jumbo frames. Its eth0 had 1450, and its eth1 had 9000 by itself.
@@ -26,7 +26,7 @@ func (l *lab) setMTUs(mtus map[string]uint32) {
 
 func (l *lab) countKeptMTUs() (count int) {
 	for _, key := range l.ledger().Book().Of(l.node) {
-		if key.Effect == machineconfig.EffectReboot {
+		if key.Effect == compare.EffectReboot {
 			count++
 		}
 	}
@@ -69,7 +69,7 @@ func TestI21LaterRolloutsDoNotForgetAKeptMTU(t *testing.T) {
 
 	l.node.Drift.AddsMTU = false
 	l.node.UnmanagedMTUs = func() (map[string]uint32, error) { return nil, errors.New("timeout") }
-	l.check(l.ledger().Add(l.node, append([]machineconfig.Key{{Path: "machine.token"}}, keys...), "another config"))
+	l.check(l.ledger().Add(l.node, append([]compare.Key{{Path: "machine.token"}}, keys...), "another config"))
 
 	l.setMTUs(kept)
 

@@ -15,22 +15,23 @@ import (
 	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // needs has the effects that a stored config alone does not have. A reboot is part of the rollout.
-var needs = map[machineconfig.Effect]string{
-	machineconfig.EffectPods:         "new pods",
-	machineconfig.EffectRegistration: "its old labels or taints to be removed from the Node, which cannot be read",
-	machineconfig.EffectManifests:    "the manifests to be applied (provision config apply)",
-	machineconfig.EffectUpgrade:      "the next Talos upgrade",
-	machineconfig.EffectReinstall:    "a reinstallation",
+var needs = map[compare.Effect]string{
+	compare.EffectPods:         "new pods",
+	compare.EffectRegistration: "its old labels or taints to be removed from the Node, which cannot be read",
+	compare.EffectManifests:    "the manifests to be applied (provision config apply)",
+	compare.EffectUpgrade:      "the next Talos upgrade",
+	compare.EffectReinstall:    "a reinstallation",
 }
 
 // Entry is a key that a rollout has sent to a node. Its JSON is that of the API.
 type Entry struct {
-	Path   string               `json:"path"`
-	Effect machineconfig.Effect `json:"effect"`
+	Path   string         `json:"path"`
+	Effect compare.Effect `json:"effect"`
 	// Was is the fingerprint of the value that is in effect, or "" if that is unknown.
 	Was string `json:"was,omitempty"`
 	// Talos is the version and the schematic that ran.
@@ -55,9 +56,9 @@ type Node struct {
 	// Cluster and Name are those of the inventory.
 	Cluster, Name string
 	// Drift is how Active differs from the inventory. It knows which values are confidential.
-	Drift machineconfig.Drift
+	Drift compare.Drift
 	// Object returns a Node object by its name, or nil if it cannot be read. Only keys of the registration call it.
-	Object func(name string) *machineconfig.NodeObject
+	Object func(name string) *compare.NodeObject
 	// Restarted reports whether a restart is known to be done. It may be nil.
 	Restarted func(workloads.Restart) bool
 	// UnmanagedMTUs returns the MTUs that Talos does not set, by their links. Only the entries of links call it.
@@ -79,7 +80,7 @@ func (n Node) talos() string { return n.Running.Version + " " + n.Running.Schema
 var fingerprints = memo.Table[[]string]{Keep: 5 * time.Minute, Size: 8192}
 
 func (n Node) fingerprints(path string) []string {
-	sums, _ := fingerprints.Get(memo.KeyOf(n.Active.Digest(), path), func() ([]string, error) { return n.Active.Fingerprints(path), nil })
+	sums, _ := fingerprints.Get(memo.KeyOf(n.Active.Digest(), path), func() ([]string, error) { return compare.Fingerprints(n.Active, path), nil })
 	return sums
 }
 
@@ -92,10 +93,10 @@ func (n Node) awaits(e Entry) bool {
 		return n.keepsMTU(e)
 	case e.Restarts != "":
 		return len(n.listRestartCommands(e)) > 0
-	case e.Effect == machineconfig.EffectRegistration:
+	case e.Effect == compare.EffectRegistration:
 		return n.registrationNeeds(e) != ""
-	case e.Effect == machineconfig.EffectUpgrade && r.Err == nil && e.Talos != n.talos(),
-		e.Effect == machineconfig.EffectPods && n.hasRebooted(e):
+	case e.Effect == compare.EffectUpgrade && r.Err == nil && e.Talos != n.talos(),
+		e.Effect == compare.EffectPods && n.hasRebooted(e):
 		return false
 	}
 	return !slices.Contains(n.fingerprints(e.Path), e.Was)
@@ -109,25 +110,25 @@ func (n Node) remedy(e Entry) string {
 	if e.Restarts != "" {
 		return "new pods, which read the changed ConfigMap: `" + strings.Join(n.listRestartCommands(e), " && ") + "`"
 	}
-	if e.Effect == machineconfig.EffectRegistration {
+	if e.Effect == compare.EffectRegistration {
 		return n.registrationNeeds(e)
 	}
-	if e.Effect == machineconfig.EffectPods {
+	if e.Effect == compare.EffectPods {
 		return needs[e.Effect] + " (" + advice.Reboot.Of(n.Cluster).String() + ")"
 	}
 	return needs[e.Effect]
 }
 
 // Deferred returns the keys of a change that will be pending. Only control planes make manifests.
-func (n Node) Deferred(keys []machineconfig.Key) []machineconfig.Key {
+func (n Node) Deferred(keys []compare.Key) []compare.Key {
 	keys = slices.Clone(keys)
 	for i, k := range keys {
 		if k.ChangesManifests() {
-			keys[i].Effect = machineconfig.EffectManifests
+			keys[i].Effect = compare.EffectManifests
 		}
 	}
-	return slices.DeleteFunc(keys, func(k machineconfig.Key) bool {
-		return needs[k.Effect] == "" || k.Effect == machineconfig.EffectManifests && !n.Active.ControlPlane()
+	return slices.DeleteFunc(keys, func(k compare.Key) bool {
+		return needs[k.Effect] == "" || k.Effect == compare.EffectManifests && !n.Active.ControlPlane()
 	})
 }
 
@@ -135,10 +136,10 @@ func (n Node) Deferred(keys []machineconfig.Key) []machineconfig.Key {
 type Book map[string][]Entry
 
 // Of returns the pending keys of a node.
-func (b Book) Of(n Node) (keys []machineconfig.Pending) {
+func (b Book) Of(n Node) (keys []compare.Pending) {
 	for _, e := range b[Installation(n.Running)] {
 		if n.awaits(e) {
-			keys = append(keys, machineconfig.Pending{Path: e.Path, Effect: e.Effect, Needs: n.remedy(e)})
+			keys = append(keys, compare.Pending{Path: e.Path, Effect: e.Effect, Needs: n.remedy(e)})
 		}
 	}
 	return keys
@@ -148,17 +149,17 @@ func (b Book) Of(n Node) (keys []machineconfig.Pending) {
 // change back, because Talos may have created objects for it.
 func (b Book) OwesManifests(n Node, run string) bool {
 	return slices.ContainsFunc(b[Installation(n.Running)], func(e Entry) bool {
-		return e.Effect == machineconfig.EffectManifests && (e.Run == run || n.awaits(e))
+		return e.Effect == compare.EffectManifests && (e.Run == run || n.awaits(e))
 	})
 }
 
 // HasBegun reports whether Ledger.Begin was called for a node, and End has not followed.
-func (b Book) HasBegun(n Node, effect machineconfig.Effect) bool {
+func (b Book) HasBegun(n Node, effect compare.Effect) bool {
 	return slices.ContainsFunc(b[Installation(n.Running)], func(e Entry) bool { return e.Effect == effect && e.Was == "" })
 }
 
 // with returns the entries of a node that is about to get some keys. Of a key that changes twice, the first value stays in effect.
-func (b Book) with(n Node, keys []machineconfig.Key, run string) []Entry {
+func (b Book) with(n Node, keys []compare.Key, run string) []Entry {
 	entries := slices.DeleteFunc(slices.Clone(b[Installation(n.Running)]), func(e Entry) bool {
 		if e.Link != "" {
 			return n.hasRebooted(e)
@@ -172,7 +173,7 @@ func (b Book) with(n Node, keys []machineconfig.Key, run string) []Entry {
 		if i < 0 {
 			i, entries = len(entries), append(entries, n.newEntry(k))
 		}
-		if entries[i].Run = run; k.Effect == machineconfig.EffectRegistration {
+		if entries[i].Run = run; k.Effect == compare.EffectRegistration {
 			entries[i].Marks = n.addMarks(entries[i])
 		}
 	}
@@ -183,7 +184,7 @@ func (b Book) with(n Node, keys []machineconfig.Key, run string) []Entry {
 // pending again, and a label that is left to remove would be forgotten.
 func (n Node) beforeNewToken(entries []Entry) []Entry {
 	for i, e := range entries {
-		if e.Effect == machineconfig.EffectRegistration {
+		if e.Effect == compare.EffectRegistration {
 			entries[i] = n.renewRegistration(e)
 		} else if sums := n.fingerprints(e.Path); slices.Contains(sums, e.Was) {
 			entries[i].Was = sums[0]
@@ -193,12 +194,12 @@ func (n Node) beforeNewToken(entries []Entry) []Entry {
 }
 
 // newEntry notes what is in effect before a key changes.
-func (n Node) newEntry(k machineconfig.Key) Entry {
+func (n Node) newEntry(k compare.Key) Entry {
 	e := Entry{Path: k.Path, Effect: k.Effect, Was: n.fingerprints(k.Path)[0], Talos: n.talos()}
-	if k.Effect == machineconfig.EffectRegistration {
+	if k.Effect == compare.EffectRegistration {
 		e.Was = n.registration(k.Path).Fingerprint()
 	}
-	if k.Effect == machineconfig.EffectPods {
+	if k.Effect == compare.EffectPods {
 		e.Boot = n.Running.BootID
 	}
 	return e

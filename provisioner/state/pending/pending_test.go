@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/state/pending"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -25,9 +26,9 @@ func (m stored) SavePendingKeys(more map[string][]record.PendingKey) error {
 
 const args, size, inline = "machine.install.extraKernelArgs", "VolumeConfig[EPHEMERAL].provisioning.maxSize", "cluster.inlineManifests"
 
-var keys = []machineconfig.Key{
-	{Path: args, Effect: machineconfig.EffectUpgrade}, {Path: size, Effect: machineconfig.EffectReinstall},
-	{Path: inline, Effect: machineconfig.EffectManifests}, {Path: "machine.sysctls.vm.a", Effect: machineconfig.EffectNow},
+var keys = []compare.Key{
+	{Path: args, Effect: compare.EffectUpgrade}, {Path: size, Effect: compare.EffectReinstall},
+	{Path: inline, Effect: compare.EffectManifests}, {Path: "machine.sysctls.vm.a", Effect: compare.EffectNow},
 }
 
 // lab is a node whose keys all have one number as their value. Each call reads the state anew, as after a kill.
@@ -104,9 +105,9 @@ func TestI21AKeyIsPendingUntilItsEffectIsObserved(t *testing.T) {
 			l.node.Running.Version = "v1.14.1"
 			l.apply(1)
 		}, []string{args}},
-		"the manifests are applied": {func(l *lab) { l.check(l.ledger().End(machineconfig.EffectManifests, "first")) }, all[:2]},
+		"the manifests are applied": {func(l *lab) { l.check(l.ledger().End(compare.EffectManifests, "first")) }, all[:2]},
 		"a revert after some manifests were applied": {func(l *lab) {
-			l.check(l.ledger().Begin(machineconfig.EffectManifests, "first"))
+			l.check(l.ledger().Begin(compare.EffectManifests, "first"))
 			l.apply(1)
 		}, all[2:]},
 	} {

@@ -7,14 +7,14 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/memo"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 )
 
 // registrations does for labels and taints what fingerprints does for other keys.
-var registrations = memo.Table[machineconfig.Registration]{Keep: 5 * time.Minute, Size: 4096}
+var registrations = memo.Table[compare.Registration]{Keep: 5 * time.Minute, Size: 4096}
 
-func (n Node) registration(path string) machineconfig.Registration {
-	r, _ := registrations.Get(memo.KeyOf(n.Active.Digest(), path), func() (machineconfig.Registration, error) { return n.Active.Registration(path), nil })
+func (n Node) registration(path string) compare.Registration {
+	r, _ := registrations.Get(memo.KeyOf(n.Active.Digest(), path), func() (compare.Registration, error) { return compare.RegistrationOf(n.Active, path), nil })
 	return r
 }
 
@@ -39,7 +39,7 @@ func (n Node) renewRegistration(e Entry) Entry {
 	return e
 }
 
-func (n Node) object() (name string, object *machineconfig.NodeObject) {
+func (n Node) object() (name string, object *compare.NodeObject) {
 	if name = cmp.Or(n.Running.Kubernetes.Name, n.Running.Hostname); n.Object != nil {
 		object = n.Object(name)
 	}
@@ -51,8 +51,8 @@ func (n Node) object() (name string, object *machineconfig.NodeObject) {
 func (n Node) registrationNeeds(e Entry) string {
 	r := n.registration(e.Path)
 	name, object := n.object()
-	reverted, seen := r.HasFingerprint(e.Was), *cmp.Or(object, &machineconfig.NodeObject{})
-	var set []machineconfig.Mark
+	reverted, seen := r.HasFingerprint(e.Was), *cmp.Or(object, &compare.NodeObject{})
+	var set []compare.Mark
 	if !reverted {
 		set = r.Missing(seen)
 	}
@@ -66,15 +66,15 @@ func (n Node) registrationNeeds(e Entry) string {
 }
 
 // ComingRegistrations returns the keys of the registration that will be pending once a node has the inventory's config.
-func (b Book) ComingRegistrations(n Node) (coming []machineconfig.Pending) {
-	keys := slices.DeleteFunc(slices.Clone(n.Drift.Keys), func(k machineconfig.Key) bool { return k.Effect != machineconfig.EffectRegistration })
+func (b Book) ComingRegistrations(n Node) (coming []compare.Pending) {
+	keys := slices.DeleteFunc(slices.Clone(n.Drift.Keys), func(k compare.Key) bool { return k.Effect != compare.EffectRegistration })
 	if len(keys) == 0 {
 		return nil
 	}
 	after := Book{Installation(n.Running): b.with(n, keys, "")}
 	n.Active = n.Drift.Whole
-	return slices.DeleteFunc(after.Of(n), func(p machineconfig.Pending) bool {
-		return !slices.ContainsFunc(keys, func(k machineconfig.Key) bool {
+	return slices.DeleteFunc(after.Of(n), func(p compare.Pending) bool {
+		return !slices.ContainsFunc(keys, func(k compare.Key) bool {
 			return k.Effect == p.Effect && strings.HasPrefix(k.Path+".", p.Path+".")
 		})
 	})

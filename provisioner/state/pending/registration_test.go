@@ -7,14 +7,15 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 )
 
 // joined returns a worker whose config has some more keys of machine, and whose Node is what object points to.
-func joined(t *testing.T, machine string, object **machineconfig.NodeObject) *lab {
+func joined(t *testing.T, machine string, object **compare.NodeObject) *lab {
 	t.Helper()
 	l := newLab(t, "worker", "a.b")
 	l.node.Cluster, l.node.Running.Kubernetes.Name, l.node.Running.BootID = "prod", "w1", "first"
-	l.node.Object = func(string) *machineconfig.NodeObject { return *object }
+	l.node.Object = func(string) *compare.NodeObject { return *object }
 	l.node.Active = l.parse(machine)
 	return l
 }
@@ -28,7 +29,7 @@ func (l *lab) parse(machine string) machineconfig.Config {
 // change rolls a config out, and returns what its plan has announced.
 func (l *lab) change(machine string) []string {
 	var err error
-	l.node.Drift, err = machineconfig.Compare(l.node.Active, l.parse(machine))
+	l.node.Drift, err = compare.Configs(l.node.Active, l.parse(machine))
 	l.check(err)
 	announced := needsOf(l.ledger().Book().ComingRegistrations(l.node))
 	l.runs++
@@ -39,7 +40,7 @@ func (l *lab) change(machine string) []string {
 
 func (l *lab) needs() []string { return needsOf(l.ledger().Book().Of(l.node)) }
 
-func needsOf(keys []machineconfig.Pending) (needs []string) {
+func needsOf(keys []compare.Pending) (needs []string) {
 	for _, k := range keys {
 		needs = append(needs, strings.Trim(k.Needs, "`"))
 	}
@@ -57,18 +58,18 @@ func TestI21AKeyOfTheRegistrationIsPendingUntilTheNodeMatches(t *testing.T) {
 	const label, taint = "kubectl label node w1 --overwrite ", "kubectl taint node w1 --overwrite "
 	for name, tt := range map[string]struct {
 		configs []string
-		node    *machineconfig.NodeObject
+		node    *compare.NodeObject
 		want    string
 	}{
-		"new labels":          {[]string{"", labels("a=1,b=2")}, &machineconfig.NodeObject{Labels: marks{"a": "1", "c": "3"}}, label + "b=2"},
-		"the Node has them":   {[]string{"", labels("a=1")}, &machineconfig.NodeObject{Labels: marks{"a": "1"}}, ""},
+		"new labels":          {[]string{"", labels("a=1,b=2")}, &compare.NodeObject{Labels: marks{"a": "1", "c": "3"}}, label + "b=2"},
+		"the Node has them":   {[]string{"", labels("a=1")}, &compare.NodeObject{Labels: marks{"a": "1"}}, ""},
 		"an unreadable Node":  {[]string{"", labels("a=1")}, nil, label + "a=1"},
-		"changed and removed": {[]string{labels("a=1,b=2"), labels("a=3")}, &machineconfig.NodeObject{Labels: marks{"a": "1", "b": "2", "c": "3"}}, label + "a=3 b-"},
-		"another effect":      {[]string{taints("a=1:NoSchedule"), taints("a:NoExecute")}, &machineconfig.NodeObject{Taints: marks{"a": "1:NoSchedule"}}, taint + "a:NoExecute a:NoSchedule-"},
-		"two effects":         {[]string{"", taints("a:NoSchedule,a:NoExecute")}, &machineconfig.NodeObject{Taints: marks{"a": ":NoExecute"}}, ""},
+		"changed and removed": {[]string{labels("a=1,b=2"), labels("a=3")}, &compare.NodeObject{Labels: marks{"a": "1", "b": "2", "c": "3"}}, label + "a=3 b-"},
+		"another effect":      {[]string{taints("a=1:NoSchedule"), taints("a:NoExecute")}, &compare.NodeObject{Taints: marks{"a": "1:NoSchedule"}}, taint + "a:NoExecute a:NoSchedule-"},
+		"two effects":         {[]string{"", taints("a:NoSchedule,a:NoExecute")}, &compare.NodeObject{Taints: marks{"a": ":NoExecute"}}, ""},
 		"reverted":            {[]string{labels("a=1"), labels("a=2"), labels("a=1")}, nil, ""},
-		"reverted too late":   {[]string{"", labels("a=1,b=2"), ""}, &machineconfig.NodeObject{Labels: marks{"a": "1"}}, label + "a-"},
-		"Talos takes it over": {[]string{labels("a=1"), "nodeLabels: {a: '1'}"}, &machineconfig.NodeObject{Labels: marks{"a": "1"}}, ""},
+		"reverted too late":   {[]string{"", labels("a=1,b=2"), ""}, &compare.NodeObject{Labels: marks{"a": "1"}}, label + "a-"},
+		"Talos takes it over": {[]string{labels("a=1"), "nodeLabels: {a: '1'}"}, &compare.NodeObject{Labels: marks{"a": "1"}}, ""},
 	} {
 		l := joined(t, tt.configs[0], &tt.node)
 		var announced []string
@@ -83,12 +84,12 @@ func TestI21AKeyOfTheRegistrationIsPendingUntilTheNodeMatches(t *testing.T) {
 
 func TestARemovedLabelIsPendingUntilTheNodeIsSeenWithoutIt(t *testing.T) {
 	t.Parallel()
-	var object *machineconfig.NodeObject
+	var object *compare.NodeObject
 	l := joined(t, labels("hunter1=hunter2"), &object)
 	if l.change(""); len(l.needs()) != 1 || strings.Contains(fmt.Sprint(l.state), "hunter") {
 		t.Errorf("it needs %q, and the state has %v", l.needs(), l.state)
 	}
-	if object = new(machineconfig.NodeObject); len(l.needs()) > 0 {
+	if object = new(compare.NodeObject); len(l.needs()) > 0 {
 		t.Errorf("it still needs %q", l.needs())
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 )
 
 // manifestsPath stands for the key if the manifests have changed without one, as with a new Talos.
@@ -23,7 +23,7 @@ func (l *Ledger) AwaitRestarts(due []workloads.Restart, controlPlanes ...string)
 		unclaimed := slices.Clone(all)
 		var paths []string
 		for _, e := range entries {
-			if e.Effect == machineconfig.EffectManifests {
+			if e.Effect == compare.EffectManifests {
 				paths = append(paths, e.Path)
 			}
 			if e.Restarts != "" {
@@ -43,7 +43,7 @@ func (l *Ledger) AwaitRestarts(due []workloads.Restart, controlPlanes ...string)
 			paths = []string{manifestsPath}
 		}
 		for _, path := range paths {
-			kept = append(kept, Entry{Path: path, Effect: machineconfig.EffectPods, Restarts: strings.Join(unclaimed, " ")})
+			kept = append(kept, Entry{Path: path, Effect: compare.EffectPods, Restarts: strings.Join(unclaimed, " ")})
 		}
 		return kept
 	})

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 )
 
 func TestI21AManifestIsPendingUntilItsPodsHaveRestarted(t *testing.T) {
@@ -17,7 +17,7 @@ func TestI21AManifestIsPendingUntilItsPodsHaveRestarted(t *testing.T) {
 		for range 2 { // as after a kill
 			l.check(l.ledger().AwaitRestarts(due, "first"))
 		}
-		l.check(l.ledger().End(machineconfig.EffectManifests, "first"))
+		l.check(l.ledger().End(compare.EffectManifests, "first"))
 	}
 	want := func(paths ...string) {
 		t.Helper()
@@ -28,7 +28,7 @@ func TestI21AManifestIsPendingUntilItsPodsHaveRestarted(t *testing.T) {
 	l.apply(2)
 	endStep(flannel)
 	want(inline)
-	l.check(l.ledger().Add(l.node, []machineconfig.Key{{Path: "cluster.proxy", Effect: machineconfig.EffectManifests}}, "unrelated"))
+	l.check(l.ledger().Add(l.node, []compare.Key{{Path: "cluster.proxy", Effect: compare.EffectManifests}}, "unrelated"))
 	endStep(flannel)
 	want(inline)
 	l.node.Restarted = func(r workloads.Restart) bool { return r == flannel }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/state/record"
 )
 
@@ -15,7 +16,7 @@ import (
 func (l *lab) rollOut(token, machine string) {
 	c, err := machineconfig.Parse([]byte("version: v1alpha1\ncluster: {id: a, secret: s}\nmachine: {type: worker, token: " + token + ", " + machine + "}\n"))
 	l.check(err)
-	l.node.Drift, err = machineconfig.Compare(l.node.Active, c)
+	l.node.Drift, err = compare.Configs(l.node.Active, c)
 	l.check(err)
 	l.check(l.ledger().Add(l.node, l.node.Drift.Keys, token+machine))
 	l.node.Active = c
@@ -31,7 +32,7 @@ func releasedFingerprint(value string) string {
 func TestI21ANewTokenChangesNoPendingKey(t *testing.T) {
 	t.Parallel()
 	const argument, removal = "install: {extraKernelArgs: [a]}", "kubectl label node w1 --overwrite a-"
-	object := &machineconfig.NodeObject{Labels: map[string]string{"a": "1"}}
+	object := &compare.NodeObject{Labels: map[string]string{"a": "1"}}
 	start := func(machine string, stored ...record.PendingKey) *lab {
 		l := joined(t, machine, &object)
 		l.rollOut("a.b", machine)
@@ -57,8 +58,8 @@ func TestI21ANewTokenChangesNoPendingKey(t *testing.T) {
 	l.rollOut("c.d", "")
 	expect(l, "a removed label", removal)
 
-	l = start("", record.PendingKey{Path: args, Effect: string(machineconfig.EffectUpgrade), Was: releasedFingerprint(""), Talos: "v1.14.0 "},
-		record.PendingKey{Path: "machine.kubelet.extraArgs.node-labels", Effect: string(machineconfig.EffectRegistration), Was: "other", Marks: releasedFingerprint("a=1")})
+	l = start("", record.PendingKey{Path: args, Effect: string(compare.EffectUpgrade), Was: releasedFingerprint(""), Talos: "v1.14.0 "},
+		record.PendingKey{Path: "machine.kubelet.extraArgs.node-labels", Effect: string(compare.EffectRegistration), Was: "other", Marks: releasedFingerprint("a=1")})
 	expect(l, "a reverted key and a removed label of an earlier release", removal)
 	l.rollOut("c.d", "")
 	expect(l, "the same under the new token", removal)

@@ -267,7 +267,7 @@ type DrainedNode struct {
 // PendingKey is a config key that a rollout has sent to an installation, and that may have had no effect yet (I21).
 type PendingKey struct {
 	Path string `json:"path"`
-	// Effect is a machineconfig.Effect.
+	// Effect is a compare.Effect.
 	Effect string `json:"effect"`
 	// Was is the fingerprint of the value that is in effect, or "" if that is unknown.
 	Was string `json:"was,omitempty"`

@@ -4,11 +4,12 @@ import (
 	"context"
 
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/derive"
 )
 
 // RunningConfig is the active machine config of a member, unless Err is set. It is SECRET.
 type RunningConfig struct {
-	machineconfig.RunningNode
+	derive.RunningNode
 	// ControlPlane is also set for one that was not read.
 	ControlPlane bool
 	Err          error

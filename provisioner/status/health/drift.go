@@ -11,19 +11,18 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/state/pending"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // ConfigDiff is how the machine config of a node differs from the inventory's. Its JSON is stable.
 type ConfigDiff struct {
-	Node   string              `json:"node"`
-	Keys   []machineconfig.Key `json:"keys"`
-	Reboot bool                `json:"reboot"`
+	Node   string        `json:"node"`
+	Keys   []compare.Key `json:"keys"`
+	Reboot bool          `json:"reboot"`
 	// Changes are the keys with their values, as far as these are not secret. Only Cluster.Diff fills them in.
-	Changes []machineconfig.Change `json:"changes,omitempty"`
+	Changes []compare.Change `json:"changes,omitempty"`
 	// Refusal says why the node must not get the inventory's config.
 	Refusal string `json:"refusal,omitempty"`
 	// Unknown says why the node could not be compared.
@@ -33,12 +32,12 @@ type ConfigDiff struct {
 	// Hint is the remedy for a node whose secrets differ from the inventory's.
 	Hint string `json:"hint,omitempty"`
 	// Pending are the keys that the node has already, but that have had no effect yet. They are no difference.
-	Pending []machineconfig.Pending `json:"pending,omitempty"`
+	Pending []compare.Pending `json:"pending,omitempty"`
 }
 
 // String names the keys.
 func (d ConfigDiff) String() string {
-	return "its machine config differs: " + strings.Join(machineconfig.Describe(d.Keys), ", ")
+	return "its machine config differs: " + strings.Join(compare.Describe(d.Keys), ", ")
 }
 
 // Diff compares the machine config of each member that has one in the inventory. progress gets how many
@@ -48,7 +47,7 @@ func (r *Cluster) Diff(ctx context.Context, progress func()) ([]ConfigDiff, erro
 		return nil, err
 	}
 	var diffs []ConfigDiff
-	var differ machineconfig.Differ
+	var differ compare.Differ
 	compared, drifts := r.diffs(ctx, progress)
 	for i, d := range compared {
 		if d != nil {
@@ -61,10 +60,10 @@ func (r *Cluster) Diff(ctx context.Context, progress func()) ([]ConfigDiff, erro
 
 // diffs has a result and its drift for each observed node. The result is nil for a node without a config.
 // Each comparison may read all nodes, so none writes to one.
-func (r *Cluster) diffs(ctx context.Context, progress func()) ([]*ConfigDiff, []machineconfig.Drift) {
+func (r *Cluster) diffs(ctx context.Context, progress func()) ([]*ConfigDiff, []compare.Drift) {
 	const parallel = 16
 	diffs := make([]*ConfigDiff, len(r.nodes))
-	drifts := make([]machineconfig.Drift, len(r.nodes))
+	drifts := make([]compare.Drift, len(r.nodes))
 	var group errgroup.Group
 	group.SetLimit(parallel)
 	for i, n := range r.nodes {
@@ -75,7 +74,7 @@ func (r *Cluster) diffs(ctx context.Context, progress func()) ([]*ConfigDiff, []
 			defer progress()
 			found, err := r.drift(ctx, n)
 			drifts[i] = found.Drift
-			d := &ConfigDiff{Node: n.Name, Keys: append([]machineconfig.Key{}, found.Keys...), Reboot: found.NeedsReboot(), Refusal: found.Refusal}
+			d := &ConfigDiff{Node: n.Name, Keys: append([]compare.Key{}, found.Keys...), Reboot: found.NeedsReboot(), Refusal: found.Refusal}
 			d.Pending, d.Hint = r.pendingOf(ctx, n, found), r.secretsHint(n, found)
 			d.NotCompared = found.NotCompared
 			if diffs[i] = d; err != nil {
@@ -88,16 +87,16 @@ func (r *Cluster) diffs(ctx context.Context, progress func()) ([]*ConfigDiff, []
 	return diffs, drifts
 }
 
-func (r *Cluster) drift(ctx context.Context, n member) (drift.Node, error) {
+func (r *Cluster) drift(ctx context.Context, n member) (compare.Node, error) {
 	reader, err := r.configReader(n)
 	if err = cmp.Or(n.missing, err); err != nil {
-		return drift.Node{}, err
+		return compare.Node{}, err
 	}
-	return drift.Of(ctx, reader, n.address(), n.Node, n.config)
+	return compare.OfNode(ctx, reader, n.address(), n.Node, n.config)
 }
 
 // configReader returns an error unless a node has accepted the credentials, and is not known to be another machine.
-func (r *Cluster) configReader(n member) (drift.Reader, error) {
+func (r *Cluster) configReader(n member) (compare.Reader, error) {
 	switch m := n.machine; {
 	case m == nil || m.Host == "":
 		return nil, errNoAddress
@@ -141,7 +140,7 @@ func (r *Cluster) allReject() bool {
 }
 
 // secretsHint returns "" unless the node has other secrets than the inventory.
-func (r *Cluster) secretsHint(m member, found drift.Node) string {
+func (r *Cluster) secretsHint(m member, found compare.Node) string {
 	subject := advice.Subject{Cluster: m.Cluster}
 	if f := m.absence(); f.Code == verdict.WrongCluster {
 		if r.allReject() {
@@ -156,13 +155,13 @@ func (r *Cluster) secretsHint(m member, found drift.Node) string {
 }
 
 // pendingOf lists the Nodes only for a key that waits for a change of the Node.
-func (r *Cluster) pendingOf(ctx context.Context, n member, found drift.Node) []machineconfig.Pending {
+func (r *Cluster) pendingOf(ctx context.Context, n member, found compare.Node) []compare.Pending {
 	if found.Active.Data() == nil {
 		return nil
 	}
-	object := func(name string) *machineconfig.NodeObject {
+	object := func(name string) *compare.NodeObject {
 		if o, listed := r.objects()[name]; listed {
-			return &machineconfig.NodeObject{Labels: o.Labels, Taints: o.Taints}
+			return &compare.NodeObject{Labels: o.Labels, Taints: o.Taints}
 		}
 		return nil
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/api"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
 )
@@ -44,8 +44,8 @@ func TestDriftIsShownForAClusterAndForEachNode(t *testing.T) {
 
 func TestI21AClusterWithAPendingKeyDoesNotEqualGit(t *testing.T) {
 	t.Parallel()
-	data, key := ofTwelve(), machineconfig.Pending{Path: "machine.install.disk", Effect: machineconfig.EffectReinstall, Needs: "a reinstallation"}
-	data.Comparisons = []api.Comparison{{Cluster: "k8s-prod", Time: moment, Nodes: 6, Pending: []api.PendingNode{{Node: "node-01", Keys: []machineconfig.Pending{key}}}}}
+	data, key := ofTwelve(), compare.Pending{Path: "machine.install.disk", Effect: compare.EffectReinstall, Needs: "a reinstallation"}
+	data.Comparisons = []api.Comparison{{Cluster: "k8s-prod", Time: moment, Nodes: 6, Pending: []api.PendingNode{{Node: "node-01", Keys: []compare.Pending{key}}}}}
 	p := serve(t, data, nil)
 	p.says("/nodes/k8s-prod/node-01", key.String())
 	all := p.says("/", "effect pending") + p.says("/clusters/k8s-prod", "node-01 "+key.String())

@@ -8,8 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 )
 
@@ -23,7 +22,7 @@ func (u *Upgrade) readConsent(ctx context.Context) (c consent, err error) {
 	if u.automatic {
 		return c, nil
 	}
-	if c.flag, err = machineconfig.ParseBreaks(u.Request.AllowBreaking); err != nil {
+	if c.flag, err = compare.ParseBreaks(u.Request.AllowBreaking); err != nil {
 		return c, api.Invalid(fmt.Errorf("--allow-breaking: %w", err), "")
 	}
 	if u.Request.Continue {
@@ -50,7 +49,7 @@ func (c consent) of(node, config string, breaks []string) []string {
 
 // mayBreak returns an error unless the stored approval names all that a node's config breaks (I18). The flag is not
 // enough, because the node may have been changed since a person saw the plan.
-func (u *Upgrade) mayBreak(ctx context.Context, r rollout.Record, found drift.Node) error {
+func (u *Upgrade) mayBreak(ctx context.Context, r rollout.Record, found compare.Node) error {
 	breaks := found.Breaks()
 	if len(breaks) == 0 {
 		return nil

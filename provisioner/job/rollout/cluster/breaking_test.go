@@ -7,8 +7,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -37,7 +36,7 @@ func TestI18NothingBreakingIsSentThatTheStoredApprovalLacks(t *testing.T) {
 		{"n1", "another", "subnets", false},
 		{"n2", "digest", "subnets", false},
 	} {
-		found := drift.Node{Drift: machineconfig.Drift{Keys: []machineconfig.Key{{Breaks: tt.breaks}}}}
+		found := compare.Node{Drift: compare.Drift{Keys: []compare.Key{{Breaks: tt.breaks}}}}
 		if err := u.mayBreak(t.Context(), rollout.Record{Node: tt.node, Config: tt.config}, found); (err == nil) != tt.sent {
 			t.Errorf("%+v: %v", tt, err)
 		}

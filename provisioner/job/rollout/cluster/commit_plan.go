@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/machines"
@@ -33,7 +34,7 @@ func PlanCommit(ctx context.Context, o Options, commit source.Proposal) (api.Com
 		result.Unknown = append(result.Unknown, "the branch lacks the commit in use, so this plan also undoes what was merged since: rebase it")
 	}
 	configs := machineconfig.Source{Inventory: o.Inventory, Registry: o.Config.Registry}
-	p := &proposal{nodes: proposed, configs: configs.Propose(slices.Collect(maps.Values(inUse)), commit.Root, commit.Folder)}
+	p := &proposal{nodes: proposed, configs: compare.Propose(configs, slices.Collect(maps.Values(inUse)), commit.Root, commit.Folder)}
 	running := map[string]bool{}
 	for _, o.Request = range p.requests(name, inUse) {
 		plan, err := p.compare(ctx, o)

@@ -11,7 +11,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos/versions"
 )
@@ -82,7 +82,7 @@ func (c *nodeConfigs) readPeers() (peers []machineconfig.Peer) {
 }
 
 // missingFiles finds the new entries of machine.files that need a file which the node lacks. Its boot would stop there.
-func missingFiles(ctx context.Context, admin live.Talos, name, host string, d drift.Node) (found []finding.Finding) {
+func missingFiles(ctx context.Context, admin live.Talos, name, host string, d compare.Node) (found []finding.Finding) {
 	if !d.NeedsReboot() {
 		return nil
 	}

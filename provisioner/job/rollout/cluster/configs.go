@@ -17,7 +17,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
@@ -73,7 +73,7 @@ func (u *Upgrade) newConfigs(ctx context.Context) (*nodeConfigs, error) {
 func hasConfig(n inventory.Node) bool { return n.MachineConfig != "" || n.GeneratesConfig() }
 
 // compare returns the client for a node, and how the node differs from the config with the digest.
-func (c *nodeConfigs) compare(ctx context.Context, name, host string) (admin live.Talos, found drift.Node, digest string, err error) {
+func (c *nodeConfigs) compare(ctx context.Context, name, host string) (admin live.Talos, found compare.Node, digest string, err error) {
 	n, err := c.u.live.Node(name)
 	if err != nil || c.wanted[name] == nil {
 		return nil, found, "", cmp.Or(err, fmt.Errorf("the inventory has no machine config for %s", name))
@@ -85,7 +85,7 @@ func (c *nodeConfigs) compare(ctx context.Context, name, host string) (admin liv
 	at := n
 	at.IP = host
 	admin = c.u.live.Talos(at)
-	found, err = drift.Of(ctx, admin, host, n, wanted)
+	found, err = compare.OfNode(ctx, admin, host, n, wanted)
 	return admin, found, wanted.Digest(), err
 }
 
@@ -95,7 +95,7 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 		return rollout.Drift{}
 	}
 	admin, found, digest, err := c.compare(ctx, name, host)
-	d := rollout.Drift{Keys: machineconfig.Describe(found.Keys), Live: found.Live.Data() != nil, Reboot: found.NeedsReboot(), Digest: digest, NewHost: found.NewHost}
+	d := rollout.Drift{Keys: compare.Describe(found.Keys), Live: found.Live.Data() != nil, Reboot: found.NeedsReboot(), Digest: digest, NewHost: found.NewHost}
 	d.RestartsAPI, d.Quick, d.RaisesEtcdQuota, d.Observers = found.RestartsAPI, found.Quick, found.RaisesEtcdQuota, found.Observers
 	d.NotCompared = found.NotCompared
 	d.ResetsMTU = found.MTUReset.Data() != nil
@@ -210,7 +210,7 @@ func (u *Upgrade) wantedConfig(folder string, n inventory.Node, r rollout.Record
 		return err
 	}
 	err = fmt.Errorf("the inventory now has a different machine config for %s", r.Node)
-	if values := strings.Fields(r.Values); len(config.AsksFor(values)) < len(values) {
+	if values := strings.Fields(r.Values); len(compare.AsksFor(config, values)) < len(values) {
 		return revertedError{err}
 	}
 	return err

@@ -15,13 +15,13 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 )
 
 // checkEndpoint returns an error if a node would get an endpoint at which the Kubernetes API does not answer. The trial
 // cannot tell, because kubelets reach the API through KubePrism.
-func (u *Upgrade) checkEndpoint(ctx context.Context, found drift.Node) error {
-	if !slices.Contains(found.Breaks(), machineconfig.BreaksEndpoint) {
+func (u *Upgrade) checkEndpoint(ctx context.Context, found compare.Node) error {
+	if !slices.Contains(found.Breaks(), compare.BreaksEndpoint) {
 		return nil
 	}
 	u.movesEndpoint.Store(true)

@@ -16,8 +16,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/pending"
@@ -32,20 +31,20 @@ type effects struct {
 	mu sync.Mutex
 	// running is what last identified its installation at each address, and open are the last pending keys of each node.
 	running map[string]talos.Running
-	open    map[string][]machineconfig.Pending
+	open    map[string][]compare.Pending
 	// coming are the keys of each node that a person must finish with kubectl once they are applied.
-	coming map[string][]machineconfig.Pending
+	coming map[string][]compare.Pending
 	// cluster, objects and restarted are set for each plan.
 	cluster   string
-	objects   func() map[string]*machineconfig.NodeObject
+	objects   func() map[string]*compare.NodeObject
 	restarted func(workloads.Restart) bool
 }
 
 func newEffects(state *store.Store) *effects {
 	return &effects{
 		ledger:  sync.OnceValues(func() (*pending.Ledger, error) { return pending.Open(state) }),
-		running: map[string]talos.Running{}, open: map[string][]machineconfig.Pending{}, coming: map[string][]machineconfig.Pending{},
-		objects: func() map[string]*machineconfig.NodeObject { return nil },
+		running: map[string]talos.Running{}, open: map[string][]compare.Pending{}, coming: map[string][]compare.Pending{},
+		objects: func() map[string]*compare.NodeObject { return nil },
 	}
 }
 
@@ -66,32 +65,32 @@ func (u *Upgrade) planEffects(ctx context.Context) {
 		cluster, err := u.connect(ctx)
 		return err == nil && cluster.HasRestarted(ctx, restart)
 	})
-	u.effects.objects = sync.OnceValue(func() map[string]*machineconfig.NodeObject {
+	u.effects.objects = sync.OnceValue(func() map[string]*compare.NodeObject {
 		cluster, err := u.connect(ctx)
 		if err != nil {
 			return nil
 		}
 		nodes, _ := cluster.Nodes(ctx) // the keys stay pending
-		objects := make(map[string]*machineconfig.NodeObject, len(nodes))
+		objects := make(map[string]*compare.NodeObject, len(nodes))
 		for _, n := range nodes {
-			objects[n.Name] = &machineconfig.NodeObject{Labels: n.Labels, Taints: n.Taints}
+			objects[n.Name] = &compare.NodeObject{Labels: n.Labels, Taints: n.Taints}
 		}
 		return objects
 	})
 }
 
-func (e *effects) node(host string, found drift.Node) pending.Node {
+func (e *effects) node(host string, found compare.Node) pending.Node {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	objects := e.objects
 	return pending.Node{
 		Running: e.running[host], Active: found.Active, Cluster: e.cluster, Drift: found.Drift, Restarted: e.restarted,
-		Object: func(name string) *machineconfig.NodeObject { return objects()[name] },
+		Object: func(name string) *compare.NodeObject { return objects()[name] },
 	}
 }
 
 // describeNode returns what the ledger asks about a node that has been compared.
-func (e *effects) describeNode(ctx context.Context, admin live.Talos, name, host string, found drift.Node) pending.Node {
+func (e *effects) describeNode(ctx context.Context, admin live.Talos, name, host string, found compare.Node) pending.Node {
 	n := e.node(host, found)
 	n.Name = name
 	n.UnmanagedMTUs = sync.OnceValues(func() (map[string]uint32, error) { return admin.UnmanagedMTUs(ctx, host) })
@@ -100,7 +99,7 @@ func (e *effects) describeNode(ctx context.Context, admin live.Talos, name, host
 }
 
 // of returns the pending keys of a node, and whether a run must apply the manifests because of it.
-func (e *effects) of(n pending.Node, run string) (keys []machineconfig.Pending, manifests bool, err error) {
+func (e *effects) of(n pending.Node, run string) (keys []compare.Pending, manifests bool, err error) {
 	ledger, err := e.ledger()
 	if err != nil {
 		return nil, false, err
@@ -110,12 +109,12 @@ func (e *effects) of(n pending.Node, run string) (keys []machineconfig.Pending, 
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.open[n.Name], e.coming[n.Name] = keys, coming
-	return keys, book.OwesManifests(n, run) || len(pathsWith(machineconfig.EffectManifests, n.Deferred(n.Drift.Keys))) > 0, nil
+	return keys, book.OwesManifests(n, run) || len(pathsWith(compare.EffectManifests, n.Deferred(n.Drift.Keys))) > 0, nil
 }
 
-func (e *effects) hasBegunManifests(host string, found drift.Node) bool {
+func (e *effects) hasBegunManifests(host string, found compare.Node) bool {
 	ledger, err := e.ledger()
-	return err == nil && ledger.Book().HasBegun(e.node(host, found), machineconfig.EffectManifests)
+	return err == nil && ledger.Book().HasBegun(e.node(host, found), compare.EffectManifests)
 }
 
 // add records what a config leaves pending, before it is sent.
@@ -133,11 +132,11 @@ func (e *effects) upgraded(host string) error {
 	if err != nil {
 		return err
 	}
-	return ledger.End(machineconfig.EffectUpgrade, pending.Installation(e.node(host, drift.Node{}).Running))
+	return ledger.End(compare.EffectUpgrade, pending.Installation(e.node(host, compare.Node{}).Running))
 }
 
 // manifests returns a function that changes the entries of all nodes, because the cluster has one set of objects.
-func (e *effects) manifests(change func(*pending.Ledger, machineconfig.Effect, ...string) error) func() error {
+func (e *effects) manifests(change func(*pending.Ledger, compare.Effect, ...string) error) func() error {
 	return func() error {
 		ledger, err := e.ledger()
 		if err != nil {
@@ -149,7 +148,7 @@ func (e *effects) manifests(change func(*pending.Ledger, machineconfig.Effect, .
 		for _, r := range e.running {
 			installations = append(installations, pending.Installation(r))
 		}
-		return change(ledger, machineconfig.EffectManifests, installations...)
+		return change(ledger, compare.EffectManifests, installations...)
 	}
 }
 
@@ -174,7 +173,7 @@ func (e *effects) noteRestarts(ctx context.Context, cluster *kubernetes.Cluster,
 	return ledger.AwaitRestarts(due, controlPlanes...)
 }
 
-func pathsWith(effect machineconfig.Effect, keys []machineconfig.Key) (paths []string) {
+func pathsWith(effect compare.Effect, keys []compare.Key) (paths []string) {
 	for _, k := range keys {
 		if k.Effect == effect {
 			paths = append(paths, k.Path)
@@ -189,7 +188,7 @@ func (e *effects) findings() []finding.Finding {
 }
 
 // findingsOf has one finding for each key of the last look.
-func (e *effects) findingsOf(keysOfNode map[string][]machineconfig.Pending, prefix string) []finding.Finding {
+func (e *effects) findingsOf(keysOfNode map[string][]compare.Pending, prefix string) []finding.Finding {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	nodes := map[string][]string{}
@@ -242,7 +241,7 @@ func (u *Upgrade) addUnapplied(ctx context.Context, plan *rollout.Plan) error {
 		if n.Action == rollout.ActionUpgrade && len(n.Stops) > 0 {
 			group.Go(func() error {
 				_, found, _, _ := configs.compare(ctx, n.Node, n.Host)
-				keys[i] = strings.Join(pathsWith(machineconfig.EffectUpgrade, found.Keys), ", ")
+				keys[i] = strings.Join(pathsWith(compare.EffectUpgrade, found.Keys), ", ")
 				if keys[i] != "" && configs.needsUpgrade(n.Node, n.Version.String(), found.Active) {
 					upgradeComesFirst.Store(true)
 				}

@@ -7,8 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/machineconfig/drift"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -16,7 +15,7 @@ import (
 // proposal is what an untrusted commit asks of the nodes of a cluster.
 type proposal struct {
 	nodes   map[string]inventory.Node
-	configs machineconfig.Proposal
+	configs compare.Proposal
 }
 
 // desired returns the node that has the target versions and the schematic of a node. No other value of it may be used.
@@ -53,12 +52,12 @@ func (c proposedConfigs) Drift(ctx context.Context, name, host, _ string) rollou
 		return rollout.Drift{}
 	}
 	inUse.IP = host
-	found, err := drift.Of(ctx, c.u.live.Talos(inUse), host, proposed, wanted)
+	found, err := compare.OfNode(ctx, c.u.live.Talos(inUse), host, proposed, wanted)
 	if err != nil {
 		return unknown(failed)
 	}
 	d := rollout.Drift{
-		Keys: machineconfig.Describe(found.SchemaKeys()), Live: found.Live.Data() != nil, Reboot: found.NeedsReboot(),
+		Keys: compare.Describe(found.SchemaKeys()), Live: found.Live.Data() != nil, Reboot: found.NeedsReboot(),
 		RestartsAPI: found.RestartsAPI, Quick: found.Quick, RaisesEtcdQuota: found.RaisesEtcdQuota,
 	}
 	if found.Refusal != "" {

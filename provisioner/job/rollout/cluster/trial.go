@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -60,15 +61,15 @@ func resetMTUs(ctx context.Context, admin live.Talos, host string, active, previ
 }
 
 // compareTexts returns no drift for a config that cannot be read, which must not keep a node from its rollback.
-func compareTexts(from, to []byte) machineconfig.Drift {
+func compareTexts(from, to []byte) compare.Drift {
 	running, errRunning := machineconfig.Parse(from)
 	wanted, errWanted := machineconfig.Parse(to)
 
 	if errRunning != nil || errWanted != nil {
-		return machineconfig.Drift{}
+		return compare.Drift{}
 	}
 
-	d, _ := machineconfig.Compare(running, wanted)
+	d, _ := compare.Configs(running, wanted)
 
 	return d
 }
