@@ -16,8 +16,8 @@ import (
 	"github.com/talos-provision/provision/e2e/talosnode"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/job/remove"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -234,7 +234,7 @@ func TestContainersGetANewKubernetesAndAreRemovedWithoutAWipe(t *testing.T) {
 			t.Errorf("%s has not stored the new kubelet", m.Name)
 		}
 	}
-	var plan cluster.RemovalPlan
+	var plan remove.RemovalPlan
 	if err := json.Unmarshal([]byte(s.remove("node-03", "--dry-run", "-o", "json").out), &plan); err != nil {
 		t.Fatal(err)
 	}

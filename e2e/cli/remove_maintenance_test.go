@@ -14,7 +14,7 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/job/remove"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -53,7 +53,7 @@ func TestANodeIsResetToMaintenanceAndInstalledAgainWithItsVolumes(t *testing.T) 
 	}})
 	m := s.machine("node-03")
 	had, powerOns := partitions(m), m.BMC().PowerOns()
-	var plan cluster.RemovalPlan
+	var plan remove.RemovalPlan
 	if r := s.toMaintenance("node-03", "--dry-run", "-o", "json"); json.Unmarshal([]byte(r.out), &plan) != nil {
 		t.Fatalf("no plan: %s%s", r.out, r.err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/daemon/controllers"
 	"github.com/talos-provision/provision/provisioner/job/backup"
 	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/job/remove"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -43,7 +44,7 @@ type Host interface {
 	// Removal makes the removal of a node from its cluster. by is the person who requests it.
 	Removal(ctx context.Context, r api.RemovalRequest, by string, g source.Generation, publish func(store.Event)) (Removal, error)
 	// Wipe makes the wipe of a node's data disks.
-	Wipe(ctx context.Context, r api.WipeRequest, g source.Generation, publish func(store.Event)) (*cluster.Wipe, error)
+	Wipe(ctx context.Context, r api.WipeRequest, g source.Generation, publish func(store.Event)) (*remove.Wipe, error)
 	// Restore makes the restore of a cluster's etcd.
 	Restore(ctx context.Context, r api.RestoreRequest, by string, g source.Generation, publish func(store.Event)) (*cluster.Restore, error)
 
@@ -76,7 +77,7 @@ type Services interface {
 	Follow(g source.Generation) error
 }
 
-// Upgrade is a rolling upgrade that was requested. *cluster.Upgrade implements it.
+// Upgrade is a rolling upgrade that was requested. Package host makes it of a *cluster.Upgrade.
 type Upgrade interface {
 	// Follow makes it ask the newest inventory before each node.
 	Follow(newest func() source.Generation, always bool)
@@ -104,11 +105,11 @@ type Upgrade interface {
 	EndRemovalHooks(ctx context.Context) error
 }
 
-// Removal takes a node out of its cluster. *cluster.Removal implements it.
+// Removal takes a node out of its cluster. *remove.Removal implements it.
 type Removal interface {
 	// Follow makes it ask the newest inventory for what is allowed.
 	Follow(newest func() source.Generation)
-	Plan(ctx context.Context) (cluster.RemovalPlan, error)
+	Plan(ctx context.Context) (remove.RemovalPlan, error)
 	// Run removes the node. The process may be killed at any moment, and another Removal continues.
 	Run(ctx context.Context) error
 	RunID() string

@@ -8,8 +8,8 @@ import (
 	"github.com/talos-provision/provision/internal/fault"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/job/remove"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -23,7 +23,7 @@ type removalOp struct {
 	request api.RemovalRequest
 	past    store.Past
 	target  record.Target
-	plan    cluster.RemovalPlan
+	plan    remove.RemovalPlan
 }
 
 var removalJobs = manualJob[api.RemovalRequest, *removalOp, api.RemovalInfo]{(*manualJobs).newRemoval, (*job).removalInfo}

@@ -14,8 +14,8 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/job/remove"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -233,8 +233,8 @@ func (failingRemoval) Removal(context.Context, api.RemovalRequest, string, sourc
 
 type undrained struct{}
 
-func (undrained) Plan(context.Context) (cluster.RemovalPlan, error) {
-	return cluster.RemovalPlan{}, nil
+func (undrained) Plan(context.Context) (remove.RemovalPlan, error) {
+	return remove.RemovalPlan{}, nil
 }
 func (undrained) Run(context.Context) error       { return errors.New("pods are left") }
 func (undrained) Follow(func() source.Generation) {}

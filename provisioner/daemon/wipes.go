@@ -7,8 +7,8 @@ import (
 	"github.com/talos-provision/provision/internal/fault"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/diskwipe"
+	"github.com/talos-provision/provision/provisioner/job/remove"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -16,7 +16,7 @@ import (
 // wipeOp is the operation of a wipe. Only a request leads here: the daemon neither starts nor continues one.
 type wipeOp struct {
 	manual  *manualJobs
-	wipe    *cluster.Wipe
+	wipe    *remove.Wipe
 	request api.WipeRequest
 	past    store.Past
 	target  record.Target

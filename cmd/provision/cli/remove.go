@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/job/remove"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 )
 
@@ -115,7 +116,7 @@ type removalJob struct {
 	s       *session
 	d       daemonClient
 	request api.RemovalRequest
-	planned cluster.RemovalPlan
+	planned remove.RemovalPlan
 	ended   api.RemovalInfo
 }
 
@@ -129,7 +130,7 @@ func (j *removalJob) plan(ctx context.Context) error {
 		return err
 	}
 	j.request.Digest = answer.Digest
-	j.planned, err = decode[cluster.RemovalPlan](answer.Plan)
+	j.planned, err = decode[remove.RemovalPlan](answer.Plan)
 	return err
 }
 
@@ -169,7 +170,7 @@ func (j *removalJob) report() error {
 }
 
 // tellRemoval prints the plan: its steps, and its findings.
-func (s *session) tellRemoval(plan cluster.RemovalPlan) error {
+func (s *session) tellRemoval(plan remove.RemovalPlan) error {
 	if s.asJSON && s.flags.dryRun {
 		return s.printJSON(plan)
 	}
@@ -197,7 +198,7 @@ func (s *session) tellRemoval(plan cluster.RemovalPlan) error {
 	return nil
 }
 
-func (s *session) confirmRemoval(ctx context.Context, plan cluster.RemovalPlan, dead bool) error {
+func (s *session) confirmRemoval(ctx context.Context, plan remove.RemovalPlan, dead bool) error {
 	if s.flags.yes {
 		return nil
 	}

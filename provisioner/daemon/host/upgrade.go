@@ -8,6 +8,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/job/remove"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
@@ -21,7 +22,14 @@ func (h *Host) Upgrade(ctx context.Context, r api.UpgradeRequest, g source.Gener
 	if err != nil {
 		return nil, err
 	}
-	return u, nil
+	return upgrade{u}, nil
+}
+
+// upgrade adds what package remove does with the rollouts of a cluster.
+type upgrade struct{ *cluster.Upgrade }
+
+func (u upgrade) EndRemovalHooks(ctx context.Context) error {
+	return remove.EndRemovalHooks(ctx, u.Upgrade)
 }
 
 // PlanCommit compares the nodes of a generation with an untrusted commit.
@@ -31,7 +39,7 @@ func (h *Host) PlanCommit(ctx context.Context, name string, inUse source.Generat
 
 // Removal makes the removal of a node from its cluster.
 func (h *Host) Removal(ctx context.Context, r api.RemovalRequest, by string, g source.Generation, publish func(store.Event)) (daemon.Removal, error) {
-	removal, err := cluster.NewRemoval(ctx, h.clusterOptions(api.UpgradeRequest{Cluster: r.Cluster}, g, nil, publish), r, by)
+	removal, err := remove.NewRemoval(ctx, h.clusterOptions(api.UpgradeRequest{Cluster: r.Cluster}, g, nil, publish), r, by)
 	if err != nil {
 		return nil, err
 	}
@@ -39,8 +47,8 @@ func (h *Host) Removal(ctx context.Context, r api.RemovalRequest, by string, g s
 }
 
 // Wipe makes the wipe of a node's data disks.
-func (h *Host) Wipe(ctx context.Context, r api.WipeRequest, g source.Generation, publish func(store.Event)) (*cluster.Wipe, error) {
-	return cluster.NewWipe(ctx, h.clusterOptions(api.UpgradeRequest{Cluster: r.Cluster}, g, nil, publish), r)
+func (h *Host) Wipe(ctx context.Context, r api.WipeRequest, g source.Generation, publish func(store.Event)) (*remove.Wipe, error) {
+	return remove.NewWipe(ctx, h.clusterOptions(api.UpgradeRequest{Cluster: r.Cluster}, g, nil, publish), r)
 }
 
 // Restore makes the restore of a cluster's etcd.
@@ -61,7 +69,7 @@ func (h *Host) AskedValues(g source.Generation, n inventory.Node, values []strin
 
 // guards returns what protects the working nodes of a generation from a reinstallation.
 func (h *Host) guards(g source.Generation) guard.ReinstallSource {
-	return cluster.ReinstallGuards(func(name string) cluster.Options {
+	return remove.ReinstallGuards(func(name string) cluster.Options {
 		return h.clusterOptions(api.UpgradeRequest{Cluster: name}, g, nil, nil)
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/job/remove"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -29,11 +30,11 @@ func TestModelI1ToI16HoldInRandomHistories(t *testing.T) {
 	absent := filepath.Join(t.TempDir(), "absent")
 	install.PlayModel(t, func(ctx context.Context, job install.ClusterJob) error {
 		if job.Remove != "" {
-			return remove(ctx, optionsOf(job, absent), job)
+			return removeNode(ctx, optionsOf(job, absent), job)
 		}
 		return upgradeCluster(ctx, optionsOf(job, absent), job)
 	}, func(settings install.GuardSettings) guard.ReinstallSource {
-		return cluster.ReinstallGuards(func(name string) cluster.Options {
+		return remove.ReinstallGuards(func(name string) cluster.Options {
 			job, windows, maxUnavailable := settings(name)
 			o := optionsOf(job, absent)
 			o.Config.Windows, o.Config.MaxUnavailable = windows, strconv.Itoa(maxUnavailable)
@@ -61,9 +62,9 @@ func optionsOf(job install.ClusterJob, absent string) cluster.Options {
 	}
 }
 
-func remove(ctx context.Context, o cluster.Options, job install.ClusterJob) error {
+func removeNode(ctx context.Context, o cluster.Options, job install.ClusterJob) error {
 	request := api.RemovalRequest{Cluster: job.Cluster, Node: job.Remove, Dead: job.Dead, AcceptDataLoss: job.AcceptDataLoss, WipeVolumes: job.WipeVolumes}
-	removal, err := cluster.NewRemoval(ctx, o, request, "a person")
+	removal, err := remove.NewRemoval(ctx, o, request, "a person")
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/live"
+	"github.com/talos-provision/provision/provisioner/job/remove"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
@@ -147,7 +148,7 @@ func (r *rack) remove(ctx context.Context, o rollout.Options, node string) error
 	defer r.exchange()
 	r.disruption = rollout.DisruptionRemoval
 	request := api.RemovalRequest{Cluster: "prod", Node: node, ToMaintenance: r.toMaintenance, WipeDataDisks: r.wipeDataDisks}
-	removal, err := cluster.NewRemoval(ctx, r.clusterOptions(o), request, "mei")
+	removal, err := remove.NewRemoval(ctx, r.clusterOptions(o), request, "mei")
 	if err != nil {
 		return err
 	}

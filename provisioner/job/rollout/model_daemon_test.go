@@ -18,6 +18,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/backup"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/job/live"
+	"github.com/talos-provision/provision/provisioner/job/remove"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
@@ -215,9 +216,9 @@ func (s *site) Removal(context.Context, api.RemovalRequest, string, source.Gener
 	j := s.newJob(nil)
 	var unfinished bool
 	if s.with(func() { unfinished = s.unfinished() }); unfinished {
-		return nil, live.Refused(cluster.CodeUnfinished)
+		return nil, live.Refused(remove.CodeUnfinished)
 	}
-	if !slices.ContainsFunc(s.inRack().nodes, func(n inventory.Node) bool { return n.Name == "w-1" }) { // as cluster.NewRemoval
+	if !slices.ContainsFunc(s.inRack().nodes, func(n inventory.Node) bool { return n.Name == "w-1" }) { // as remove.NewRemoval
 		return nil, errors.New("the inventory has no node w-1")
 	}
 	return removalJob{j}, nil
@@ -332,7 +333,7 @@ func (j *job) EndRemovalHooks(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return u.EndRemovalHooks(ctx)
+	return remove.EndRemovalHooks(ctx, u)
 }
 
 func (j *job) KeepApproval() { j.runner.KeepApproval() }
@@ -342,8 +343,8 @@ func (j *job) RunID() string { return j.o.RunID }
 type removalJob struct{ *job }
 
 // Plan has no findings, so the daemon admits the removal. The real one in Run plans under the cluster's locks.
-func (removalJob) Plan(context.Context) (cluster.RemovalPlan, error) {
-	return cluster.RemovalPlan{}, nil
+func (removalJob) Plan(context.Context) (remove.RemovalPlan, error) {
+	return remove.RemovalPlan{}, nil
 }
 
 func (removalJob) Follow(func() source.Generation) {}

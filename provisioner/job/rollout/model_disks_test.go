@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/job/remove"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -138,11 +139,11 @@ func (d rackDisks) WipeDisks(ctx context.Context, host string, w talos.DiskWipe,
 }
 
 // planWipe plans the real wipe of a request for the node of the shelf.
-func (r *rack) planWipe(ctx context.Context, o rollout.Options, request api.WipeRequest) (*cluster.Wipe, api.WipePlan, error) {
+func (r *rack) planWipe(ctx context.Context, o rollout.Options, request api.WipeRequest) (*remove.Wipe, api.WipePlan, error) {
 	r.exchange()
 	request.Cluster, request.Node = "prod", r.shelf.node
 	r.shelf.named, r.disruption = request.Disks, rollout.DisruptionNone
-	wipe, err := cluster.NewWipe(ctx, r.clusterOptions(o), request)
+	wipe, err := remove.NewWipe(ctx, r.clusterOptions(o), request)
 	if err != nil {
 		return nil, api.WipePlan{}, err
 	}
@@ -158,7 +159,7 @@ func (r *rack) planWipe(ctx context.Context, o rollout.Options, request api.Wipe
 func (r *rack) wipe(ctx context.Context, o rollout.Options, request api.WipeRequest) error {
 	defer r.exchange()
 	wipe, plan, err := r.planWipe(ctx, o, request)
-	if slices.ContainsFunc(plan.Refusals, func(o api.Obstacle) bool { return o.Code == string(cluster.CodeUnfinished) }) {
+	if slices.ContainsFunc(plan.Refusals, func(o api.Obstacle) bool { return o.Code == string(remove.CodeUnfinished) }) {
 		if err := r.resume(ctx, o); err != nil {
 			return err
 		}

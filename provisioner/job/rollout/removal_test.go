@@ -8,8 +8,8 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/live"
+	"github.com/talos-provision/provision/provisioner/job/remove"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/approval"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -48,7 +48,7 @@ func TestI15ARemovalComparesItsDigestAgainUnderTheLocks(t *testing.T) {
 		r := w.inRack()
 		err := w.live(func(ctx context.Context) error {
 			request := api.RemovalRequest{Cluster: "prod", Node: "w-1", Digest: "of another installation"}
-			removal, err := cluster.NewRemoval(ctx, r.clusterOptions(w.options("v1.13.9")), request, "mei")
+			removal, err := remove.NewRemoval(ctx, r.clusterOptions(w.options("v1.13.9")), request, "mei")
 			if err != nil {
 				return err
 			}

@@ -20,35 +20,35 @@ type nodeBMCs struct{ u *Upgrade }
 var _ rollout.BMC = nodeBMCs{}
 
 func (b nodeBMCs) Examine(ctx context.Context, name string, q bmcreport.Query) (bmcreport.Reading, error) {
-	n, err := b.u.live.Node(name)
+	n, err := b.u.Live.Node(name)
 	if err != nil {
 		return bmcreport.Reading{}, err
 	}
 
-	return b.u.live.BMCs().Examine(ctx, n, q)
+	return b.u.Live.BMCs().Examine(ctx, n, q)
 }
 
 func (b nodeBMCs) CanBootOver(name string) bool {
-	n, err := b.u.live.Node(name)
+	n, err := b.u.Live.Node(name)
 
 	return err == nil && machines.CheckBootOver(n) == nil
 }
 
 func (b nodeBMCs) PowerState(ctx context.Context, name string) (string, error) {
-	n, err := b.u.live.Node(name)
+	n, err := b.u.Live.Node(name)
 	if err != nil {
 		return "", err
 	}
-	return b.u.powerState(ctx, n)
+	return b.u.PowerState(ctx, n)
 }
 
 func (b nodeBMCs) PowerCycle(ctx context.Context, name string) error {
-	n, err := b.u.live.Node(name)
+	n, err := b.u.Live.Node(name)
 	if err != nil {
 		return err
 	}
 	check := func(ctx context.Context, identify observation.Identify) (preflight.Permit, error) {
-		m, err := b.u.live.Observe(ctx, observation.Target{Node: n, BMC: identify})
+		m, err := b.u.Live.Observe(ctx, observation.Target{Node: n, BMC: identify})
 		if err != nil {
 			return preflight.Permit{}, err
 		}
@@ -58,7 +58,7 @@ func (b nodeBMCs) PowerCycle(ctx context.Context, name string) error {
 		}
 		return permit, b.checkInterval(m.Known.PoweredOn())
 	}
-	return b.u.changePower(ctx, n, check, func(session *power.Session, permit preflight.Permit) error {
+	return b.u.ChangePower(ctx, n, check, func(session *power.Session, permit preflight.Permit) error {
 		if err := permit.Machine().Known.NotePowerOn(b.u.State, session.Identity.Facts, time.Now()); err != nil {
 			return err
 		}
@@ -74,9 +74,9 @@ func (b nodeBMCs) checkInterval(last time.Time) error {
 	return nil
 }
 
-// powerState also makes sure that the machine is the node's.
-func (u *Upgrade) powerState(ctx context.Context, n inventory.Node) (string, error) {
-	session, err := u.live.BMCs().Open(ctx, n)
+// PowerState also makes sure that the machine is the node's.
+func (u *Upgrade) PowerState(ctx context.Context, n inventory.Node) (string, error) {
+	session, err := u.Live.BMCs().Open(ctx, n)
 	if err != nil {
 		return "", err
 	}
@@ -87,10 +87,10 @@ func (u *Upgrade) powerState(ctx context.Context, n inventory.Node) (string, err
 // checker runs the preflight for the machine that a BMC reports.
 type checker func(context.Context, observation.Identify) (preflight.Permit, error)
 
-// changePower calls do with the permit of check, after it has made the next boot an ordinary one. Otherwise, a network
+// ChangePower calls do with the permit of check, after it has made the next boot an ordinary one. Otherwise, a network
 // boot that was prepared earlier would come next.
-func (u *Upgrade) changePower(ctx context.Context, n inventory.Node, check checker, do func(*power.Session, preflight.Permit) error) error {
-	session, err := u.live.BMCs().Open(ctx, n)
+func (u *Upgrade) ChangePower(ctx context.Context, n inventory.Node, check checker, do func(*power.Session, preflight.Permit) error) error {
+	session, err := u.Live.BMCs().Open(ctx, n)
 	if err != nil {
 		return err
 	}

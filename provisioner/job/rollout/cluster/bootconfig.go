@@ -26,7 +26,7 @@ func (t talosNodes) BootConfig(ctx context.Context, host string) (machineconfig.
 
 // WantedConfig only serves to name a patch, so a config that cannot be made is left out. So is that of an untrusted commit.
 func (t talosNodes) WantedConfig(host string) (inventory.Node, machineconfig.Config) {
-	n, known := t.u.live.FindMember(func(n inventory.Node) bool { return n.IP == host })
+	n, known := t.u.Live.FindMember(func(n inventory.Node) bool { return n.IP == host })
 	if !known || t.u.proposal != nil {
 		return n, machineconfig.Config{}
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/record"
 )
 
-func (s runStore) findMachine(name string) (machines.Found, error) {
-	n, err := s.u.live.Node(name)
+func (s RunStore) findMachine(name string) (machines.Found, error) {
+	n, err := s.u.Live.Node(name)
 	if err != nil {
 		return machines.Found{New: true}, nil //nolint:nilerr // its file is gone, so no later job asks for its boot
 	}
@@ -20,18 +20,18 @@ func (s runStore) findMachine(name string) (machines.Found, error) {
 		return machines.Found{}, err
 	}
 
-	return known.Find(n, s.u.live.Fleet.Reported(n.ID())), nil
+	return known.Find(n, s.u.Live.Fleet.Reported(n.ID())), nil
 }
 
 // FindBoot returns the zero value for a machine that the state does not know.
-func (s runStore) FindBoot(_ context.Context, name string) (record.LastBoot, error) {
+func (s RunStore) FindBoot(_ context.Context, name string) (record.LastBoot, error) {
 	machine, err := s.findMachine(name)
 
 	return machine.Boot, err
 }
 
 // NoteBoot stores no new machine, because only an observation has its identity.
-func (s runStore) NoteBoot(_ context.Context, name string, boot record.LastBoot) error {
+func (s RunStore) NoteBoot(_ context.Context, name string, boot record.LastBoot) error {
 	machine, err := s.findMachine(name)
 	if err != nil || machine.New {
 		return err

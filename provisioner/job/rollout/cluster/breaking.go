@@ -33,7 +33,7 @@ func (u *Upgrade) readConsent(ctx context.Context) (c consent, err error) {
 
 // storedApproval returns the approval of the unfinished run. It is empty if there is none.
 func (u *Upgrade) storedApproval(ctx context.Context) (approval.Plan, error) {
-	run, found, err := runStore{u}.Run(ctx, u.Request.Cluster)
+	run, found, err := RunStore{u}.Run(ctx, u.Request.Cluster)
 	if err != nil || !found || !run.Finished.IsZero() || run.Approved == nil {
 		return approval.Plan{}, err
 	}

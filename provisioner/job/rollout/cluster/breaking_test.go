@@ -23,7 +23,7 @@ func TestI18NothingBreakingIsSentThatTheStoredApprovalLacks(t *testing.T) {
 	u := &Upgrade{Options: Options{State: state, Request: api.UpgradeRequest{Cluster: "a", AllowBreaking: "subnets,volumes"}}}
 	u.claimed.Store(true)
 	approved := approval.Plan{Machines: []approval.Machine{{Node: "n1", Target: "digest", Changes: []approval.Change{"config", approval.Breaking("subnets")}}}}
-	if err := (runStore{u}).SaveRun(t.Context(), rollout.Run{ID: "run", Cluster: "a", Approved: &approved}); err != nil {
+	if err := (RunStore{u}).SaveRun(t.Context(), rollout.Run{ID: "run", Cluster: "a", Approved: &approved}); err != nil {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct {
@@ -46,8 +46,8 @@ func TestI18NothingBreakingIsSentThatTheStoredApprovalLacks(t *testing.T) {
 func TestAnEndpointThatMovesWithItsNodeIsCheckedWhereTheNodeIs(t *testing.T) {
 	t.Parallel()
 	tree := &inventory.Tree{Nodes: []inventory.Node{{Cluster: "a", Name: "n1", IP: "192.0.2.2"}}}
-	u := newUpgrade(t.Context(), Options{Tree: tree, Request: api.UpgradeRequest{Cluster: "a"}})
-	u.live.MoveMember("n1", "192.0.2.1")
+	u := Open(t.Context(), Options{Tree: tree, Request: api.UpgradeRequest{Cluster: "a"}})
+	u.Live.MoveMember("n1", "192.0.2.1")
 	for endpoint, want := range map[string]string{"https://192.0.2.2:6443": "https://192.0.2.1:6443", "https://192.0.2.3:6443": "https://192.0.2.3:6443"} {
 		if got := u.beforeMove(endpoint); got != want {
 			t.Errorf("%s is checked at %s, want %s", endpoint, got, want)

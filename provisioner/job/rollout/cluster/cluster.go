@@ -87,13 +87,13 @@ type Upgrade struct {
 	Options
 	// asked is Request without what the inventory adds.
 	asked api.UpgradeRequest
-	live  *live.Cluster
-	ctx   context.Context // ends when the cluster's Lease is lost
-	lost  context.CancelCauseFunc
-	// api is nil unless reachKubernetes has reached it.
-	api live.Kubernetes
-	// software and target are what will run, and in which version.
-	software rollout.Software
+	Live  *live.Cluster
+	Ctx   context.Context // ends when the cluster's Lease is lost
+	Lost  context.CancelCauseFunc
+	// API is nil unless reachKubernetes has reached it.
+	API live.Kubernetes
+	// Software and target are what will run, and in which version.
+	Software rollout.Software
 	target   release.Version
 	// follows is true if the target came from the inventory.
 	follows bool
@@ -101,19 +101,19 @@ type Upgrade struct {
 	automatic bool
 	granted   []approval.Risk
 	canary    []string
-	exclude   []string
-	noBMC     bool   // only Talos is asked
+	Exclude   []string
+	NoBMC     bool   // only Talos is asked
 	runner    runner // nil until Plan was called
 	runID     string
 	// endpoints has the answer of apiAt for each endpoint. movesEndpoint is true once a node is known to get another one.
 	endpoints     sync.Map
 	movesEndpoint atomic.Bool
 
-	// partOf is the ID of the wipe that this reboot belongs to, and orderReboot replaces its call of Talos.
-	partOf      string
-	orderReboot func() error
-	// skipsChecks leaves out the user's checks, but not the hooks.
-	skipsChecks bool
+	// PartOf is the ID of the wipe that this reboot belongs to, and orderReboot replaces its call of Talos.
+	PartOf      string
+	OrderReboot func() error
+	// SkipsChecks leaves out the user's checks, but not the hooks.
+	SkipsChecks bool
 
 	// proposal replaces the inventory's targets if an untrusted commit is planned.
 	proposal *proposal
@@ -142,35 +142,35 @@ func New(ctx context.Context, o Options) (*Upgrade, error) {
 	if o.Request.Defrag { // they are for changes that may break a node
 		policy.Exclude, policy.Canary = "", ""
 	}
-	u := newUpgrade(ctx, o)
+	u := Open(ctx, o)
 	byRequest, err := u.unselected()
 	if err != nil {
 		return nil, err
 	}
 	u.Request.Exclude = kinds.MergeExclusions(o.Request.Exclude, policy.Exclude, o.Request.Continue)
-	if u.exclude, err = u.unselected(); err != nil {
+	if u.Exclude, err = u.unselected(); err != nil {
 		return nil, err
 	}
-	u.excludedByInventory = slices.DeleteFunc(slices.Clone(u.exclude), func(name string) bool { return slices.Contains(byRequest, name) })
+	u.excludedByInventory = slices.DeleteFunc(slices.Clone(u.Exclude), func(name string) bool { return slices.Contains(byRequest, name) })
 	if u.canary, err = u.readCanary(cmp.Or(o.Request.Canary, policy.Canary)); err != nil {
 		return nil, err
 	}
 	if o.Request.Canary == "" { // the cluster's canary need not be among the selected nodes
-		u.canary = slices.DeleteFunc(u.canary, func(name string) bool { return slices.Contains(u.exclude, name) })
+		u.canary = slices.DeleteFunc(u.canary, func(name string) bool { return slices.Contains(u.Exclude, name) })
 	}
-	if err := u.live.CheckAccess(u.live.Nodes()...); err != nil {
+	if err := u.Live.CheckAccess(u.Live.Nodes()...); err != nil {
 		return u, api.Invalid(err, "")
 	}
 	return u, nil
 }
 
-// newUpgrade only knows the cluster, and not the request.
-func newUpgrade(ctx context.Context, o Options) *Upgrade {
+// Open only knows the cluster, and not the request.
+func Open(ctx context.Context, o Options) *Upgrade {
 	u := &Upgrade{
-		Options: o, asked: o.Request, live: o.handle(), factsOfNode: map[string]identity.Facts{},
+		Options: o, asked: o.Request, Live: o.handle(), factsOfNode: map[string]identity.Facts{},
 		effects: newEffects(o.State), manifestsFlag: components.Manifests(o.Request.Manifests),
 	}
-	u.ctx, u.lost = context.WithCancelCause(ctx)
+	u.Ctx, u.Lost = context.WithCancelCause(ctx)
 	return u
 }
 
@@ -179,7 +179,7 @@ func (u *Upgrade) Plan(ctx context.Context) (rollout.Plan, error) {
 	if err := u.chooseTarget(ctx); err != nil {
 		return rollout.Plan{}, err
 	}
-	if err := u.identify(ctx); err != nil {
+	if err := u.Identify(ctx); err != nil {
 		return rollout.Plan{}, err
 	}
 	if err := u.checkAddresses(); err != nil {
@@ -195,8 +195,8 @@ func (u *Upgrade) Compare(ctx context.Context) (rollout.Plan, error) {
 	if err := u.chooseTarget(ctx); err != nil {
 		return rollout.Plan{}, err
 	}
-	u.noBMC = true
-	if err := u.identify(ctx); err != nil || !u.live.AnyInstalled() {
+	u.NoBMC = true
+	if err := u.Identify(ctx); err != nil || !u.Live.AnyInstalled() {
 		return rollout.Plan{}, err
 	}
 	if u.proposal == nil {
@@ -248,8 +248,8 @@ func (u *Upgrade) RunID() string { return u.runID }
 func (u *Upgrade) Run(ctx context.Context, plan rollout.Plan) (rollout.Result, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(u.ctx, cancel)()
-	if err := u.live.NoteInstalled(u.runID); err != nil {
+	defer context.AfterFunc(u.Ctx, cancel)()
+	if err := u.Live.NoteInstalled(u.runID); err != nil {
 		return rollout.Result{Cluster: plan.Cluster, Target: plan.Target}, err
 	}
 	if err := Admit(plan, u.Request.Continue); err != nil {
@@ -271,7 +271,7 @@ func (u *Upgrade) Run(ctx context.Context, plan rollout.Plan) (rollout.Result, e
 	if u.kind().Configures {
 		err = errors.Join(err, u.noteUndone(result))
 	}
-	if cause := context.Cause(u.ctx); cause != nil && !errors.Is(cause, context.Canceled) {
+	if cause := context.Cause(u.Ctx); cause != nil && !errors.Is(cause, context.Canceled) {
 		err = fmt.Errorf("stopped: %w", cause)
 	}
 	return result, err
@@ -279,17 +279,18 @@ func (u *Upgrade) Run(ctx context.Context, plan rollout.Plan) (rollout.Result, e
 
 // Abandon ends the unfinished upgrade of the cluster.
 func (u *Upgrade) Abandon(ctx context.Context) (rollout.Result, error) {
-	return u.abandon(ctx, runStore{u})
+	return u.AbandonIn(ctx, u.Runs())
 }
 
-func (u *Upgrade) abandon(ctx context.Context, runs rollout.Store) (rollout.Result, error) {
+// AbandonIn is Abandon for the run that a store has.
+func (u *Upgrade) AbandonIn(ctx context.Context, runs rollout.Store) (rollout.Result, error) {
 	custom, err := u.custom(u.Config.timeouts())
 	if err != nil {
 		return rollout.Result{}, api.Invalid(err, "")
 	}
 	runner, err := rollout.New(rollout.Options{
 		Cluster: u.Request.Cluster, Target: release.Version{Major: 1}, NoDrain: true, // Abandon uses neither of the last two
-		Members: u.listMembers, Talos: talosNodes{u}, Store: runs, Custom: custom, Holder: u.Holder, Publish: u.Publish, Log: u.Log,
+		Members: u.ListMembers, Talos: talosNodes{u}, Store: runs, Custom: custom, Holder: u.Holder, Publish: u.Publish, Log: u.Log,
 	})
 	if err != nil {
 		return rollout.Result{}, api.Invalid(err, "")

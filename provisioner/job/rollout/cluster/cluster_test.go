@@ -158,8 +158,8 @@ func TestI18ExcludeReplacesTheInventorysListOnlyInANewRollout(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !slices.Equal(u.exclude, want) {
-			t.Errorf("continues %t: excluded %q, want %q", continues, u.exclude, want)
+		if !slices.Equal(u.Exclude, want) {
+			t.Errorf("continues %t: excluded %q, want %q", continues, u.Exclude, want)
 		}
 	}
 }

@@ -62,7 +62,7 @@ func (u *Upgrade) newRunner(o rollout.Options) (runner, error) {
 // componentImages reads the config of each node once, so that a run installs the images of its plan.
 func (u *Upgrade) componentImages() func(string) (map[talos.Component]string, error) {
 	images := map[string]func() (map[talos.Component]string, error){}
-	for _, n := range u.live.Nodes() {
+	for _, n := range u.Live.Nodes() {
 		images[n.Name] = sync.OnceValues(func() (map[talos.Component]string, error) {
 			config, ok, err := u.source(u.Inventory).Read(n)
 			if !ok {
@@ -81,7 +81,7 @@ func (u *Upgrade) componentImages() func(string) (map[talos.Component]string, er
 
 // prunes reports whether the flag, or else the newest inventory, lets a change of configs delete objects.
 func (u *Upgrade) prunes() bool {
-	tree, _ := u.live.NewestTree()
+	tree, _ := u.Live.NewestTree()
 	return cmp.Or(u.manifestsFlag, components.Manifests(tree.Policy(u.Request.Cluster).Manifests)) == components.ManifestsPrune
 }
 

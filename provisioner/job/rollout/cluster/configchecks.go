@@ -24,7 +24,7 @@ type validation struct{ node, talosVersion, running string }
 func (c *nodeConfigs) validate(name, talosVersion string, running machineconfig.Config) []finding.Finding {
 	check, _ := c.validated.LoadOrStore(validation{name, talosVersion, running.Digest()}, sync.OnceValue(func() []finding.Finding {
 		var found inventory.Findings
-		n, err := c.u.live.Node(name)
+		n, err := c.u.Live.Node(name)
 		if n.TalosVersion = talosVersion; err == nil {
 			found, err = c.u.source(c.u.Inventory).CheckChange(n, running, c.peers)
 		}
@@ -52,7 +52,7 @@ func (c *nodeConfigs) validate(name, talosVersion string, running machineconfig.
 // needsUpgrade reports whether the node's Talos refuses its config, and the inventory's talosVersion accepts it. A commit
 // may raise both that and the version contract. The upgrade then comes first.
 func (c *nodeConfigs) needsUpgrade(name, talosVersion string, running machineconfig.Config) bool {
-	n, err := c.u.live.Node(name)
+	n, err := c.u.Live.Node(name)
 	refuses := func(version string) bool {
 		return slices.ContainsFunc(c.validate(name, version, running), func(f finding.Finding) bool { return f.Code == finding.CodeConfigInvalid })
 	}
@@ -62,7 +62,7 @@ func (c *nodeConfigs) needsUpgrade(name, talosVersion string, running machinecon
 // upgradeFirst stands for the errors of a config that needsUpgrade. Their hints would have the commit reverted.
 func (c *nodeConfigs) upgradeFirst(name, talosVersion string) finding.Finding {
 	f := finding.Find(finding.CodeConfigInvalid, name, "its new machine config needs the inventory's talosVersion, and it still runs Talos %s", talosVersion)
-	f.Hint = "first run " + advice.Upgrade.Of(c.u.live.Name).With("--stops").Inline() + ", and then repeat this command"
+	f.Hint = "first run " + advice.Upgrade.Of(c.u.Live.Name).With("--stops").Inline() + ", and then repeat this command"
 	if c.upgradeIsOpen { // the change may be what that upgrade needs
 		f.Hint = "an upgrade is unfinished: write the change in a form that Talos " + talosVersion + " knows too, such as `ntp` for a time server, or leave it out for now"
 	}
@@ -71,7 +71,7 @@ func (c *nodeConfigs) upgradeFirst(name, talosVersion string) finding.Finding {
 
 // readPeers returns the nodes of the cluster whose configs can be made. The plan reports the others.
 func (c *nodeConfigs) readPeers() (peers []machineconfig.Peer) {
-	for _, n := range c.u.live.Nodes() {
+	for _, n := range c.u.Live.Nodes() {
 		if read := c.wanted[n.Name]; read != nil {
 			if config, err := read(); err == nil {
 				peers = append(peers, config.Peer(n))

@@ -30,7 +30,7 @@ func TestAConfigThatOverwritesAMissingFileIsRefusedBeforeTheReboot(t *testing.T)
 		set := live.Clients{Talos: func(inventory.Node, func(identity.Facts) error) live.Talos { return node }}
 		o := Options{Simulated: &set, Tree: &inventory.Tree{Nodes: []inventory.Node{{Cluster: "prod", Name: "w-1"}}}}
 		o.Request.Cluster = "prod"
-		c := &nodeConfigs{u: newUpgrade(ctx, o), wanted: map[string]func() (machineconfig.Config, error){"w-1": func() (machineconfig.Config, error) {
+		c := &nodeConfigs{u: Open(ctx, o), wanted: map[string]func() (machineconfig.Config, error){"w-1": func() (machineconfig.Config, error) {
 			return machineconfig.Parse([]byte("machine: {type: worker, files: [{op: overwrite, content: a, path: " + path + "}]}"))
 		}}}
 		admin, found, _, err := c.compare(ctx, "w-1", "")

@@ -54,12 +54,12 @@ func (u *Upgrade) newConfigs(ctx context.Context) (*nodeConfigs, error) {
 	if err != nil {
 		return nil, err
 	}
-	stored, err := u.live.Registry().Find(u.live.Name)
+	stored, err := u.Live.Registry().Find(u.Live.Name)
 	c := &nodeConfigs{u: u, wanted: map[string]func() (machineconfig.Config, error){}, undone: stored.RolledBack, consent: consent}
 	c.upgradeIsOpen = slices.ContainsFunc(stored.Open, func(j record.OpenJob) bool { return j.Kind == kinds.Of(rollout.SoftwareTalos).Name })
 	c.peers = sync.OnceValue(c.readPeers)
-	c.unread = sync.OnceValue(func() map[string]inventory.Finding { return u.source(u.Inventory).Unread(u.live.Nodes()) })
-	for _, n := range u.live.Nodes() {
+	c.unread = sync.OnceValue(func() map[string]inventory.Finding { return u.source(u.Inventory).Unread(u.Live.Nodes()) })
+	for _, n := range u.Live.Nodes() {
 		if hasConfig(n) {
 			c.wanted[n.Name] = sync.OnceValues(func() (machineconfig.Config, error) {
 				config, _, err := u.source(u.Inventory).Read(n)
@@ -74,7 +74,7 @@ func hasConfig(n inventory.Node) bool { return n.MachineConfig != "" || n.Genera
 
 // compare returns the client for a node, and how the node differs from the config with the digest.
 func (c *nodeConfigs) compare(ctx context.Context, name, host string) (admin live.Talos, found compare.Node, digest string, err error) {
-	n, err := c.u.live.Node(name)
+	n, err := c.u.Live.Node(name)
 	if err != nil || c.wanted[name] == nil {
 		return nil, found, "", cmp.Or(err, fmt.Errorf("the inventory has no machine config for %s", name))
 	}
@@ -84,7 +84,7 @@ func (c *nodeConfigs) compare(ctx context.Context, name, host string) (admin liv
 	}
 	at := n
 	at.IP = host
-	admin = c.u.live.Talos(at)
+	admin = c.u.Live.Talos(at)
 	found, err = compare.OfNode(ctx, admin, host, n, wanted)
 	return admin, found, wanted.Digest(), err
 }
@@ -124,7 +124,7 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 		return d
 	case found.Refusal != "":
 		if d = find(finding.CodeConfigForbidden, "%s", found.Refusal); found.Rotated {
-			d.Findings[0].Hint = verdict.RotatedSecretsHint.For(advice.Subject{Cluster: c.u.live.Name})
+			d.Findings[0].Hint = verdict.RotatedSecretsHint.For(advice.Subject{Cluster: c.u.Live.Name})
 		}
 		return d
 	case d.NewHost != "" && !d.Live:
@@ -179,7 +179,7 @@ func (c *nodeConfigs) Send(ctx context.Context, r rollout.Record, mode talos.App
 
 // Move implements rollout.Configs.
 func (c *nodeConfigs) Move(name, host string) {
-	c.u.live.MoveMember(name, host)
+	c.u.Live.MoveMember(name, host)
 }
 
 // noteUndone keeps the next rollout from cutting a node off again with the same config.
@@ -195,7 +195,7 @@ func (u *Upgrade) noteUndone(result rollout.Result) error {
 	if len(digests) == 0 {
 		return nil
 	}
-	_, err := u.live.Registry().Update(u.live.Name, func(c *record.Cluster) {
+	_, err := u.Live.Registry().Update(u.Live.Name, func(c *record.Cluster) {
 		for node, digest := range digests {
 			c.SetRolledBack(node, digest)
 		}

@@ -14,8 +14,8 @@ const checkCalls = 4
 // custom returns the checks and hooks from provision.yaml, which are for all clusters, and those from the files of this
 // cluster.
 func (u *Upgrade) custom(limits guard.Timeouts) (guard.Custom, error) {
-	if u.live.Clients.Custom != nil {
-		return u.live.Clients.Custom, nil
+	if u.Live.Clients.Custom != nil {
+		return u.Live.Clients.Custom, nil
 	}
 	own := u.Tree.Policy(u.Request.Cluster).In(u.Inventory)
 	set := &hooks.Set{
@@ -23,7 +23,7 @@ func (u *Upgrade) custom(limits guard.Timeouts) (guard.Custom, error) {
 		Checks: slices.Concat(u.Config.Checks, own.Checks), Hooks: slices.Concat(u.Config.Hooks, own.Hooks),
 		LookTimeout: checkCalls * limits.Call, Patience: limits.Gate, Poll: limits.Poll,
 	}
-	if u.skipsChecks {
+	if u.SkipsChecks {
 		set.Checks = nil
 	}
 	if err := set.Checks.Consistent(); err != nil {

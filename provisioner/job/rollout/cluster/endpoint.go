@@ -51,7 +51,7 @@ func ownAPI(host string) string {
 
 // firstControlPlane returns a member that the inventory makes a control plane, with its config.
 func (u *Upgrade) firstControlPlane() (inventory.Node, machineconfig.Config, bool) {
-	for _, n := range u.live.Members() {
+	for _, n := range u.Live.Members() {
 		if config, ok, err := u.source(u.Inventory).Read(n); err == nil && ok && config.ControlPlane() && n.IP != "" {
 			return n, config, true
 		}
@@ -63,7 +63,7 @@ func (u *Upgrade) firstControlPlane() (inventory.Node, machineconfig.Config, boo
 // the API servers itself, and its gate watches them.
 func (u *Upgrade) apiAt(ctx context.Context, endpoint string) (*kubernetes.Cluster, error) {
 	reach, _ := u.endpoints.LoadOrStore(endpoint, sync.OnceValues(func() (*kubernetes.Cluster, error) {
-		kubeconfig, err := u.live.Kubeconfig(ctx)
+		kubeconfig, err := u.Live.Kubeconfig(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -78,8 +78,8 @@ func (u *Upgrade) beforeMove(endpoint string) string {
 	if err != nil {
 		return endpoint
 	}
-	listed := u.live.Nodes()
-	for _, located := range u.live.Members() {
+	listed := u.Live.Nodes()
+	for _, located := range u.Live.Members() {
 		arrives := func(n inventory.Node) bool { return n.Name == located.Name && sameAddress(n.IP, server.Hostname()) }
 		if located.IP != "" && slices.ContainsFunc(listed, arrives) {
 			server.Host = net.JoinHostPort(located.IP, cmp.Or(server.Port(), "443"))

@@ -21,7 +21,7 @@ const (
 // chooseTopics leaves the BIOS settings to the rollouts that have the flag --powercycle, which alone applies them.
 func (u *Upgrade) chooseTopics() []bmcreport.Topic {
 	topics := []bmcreport.Topic{bmcreport.TopicFaults}
-	if u.software == rollout.SoftwareReboot || u.kind().Version == kinds.TalosVersion {
+	if u.Software == rollout.SoftwareReboot || u.kind().Version == kinds.TalosVersion {
 		topics = append(topics, bmcreport.TopicSettings)
 	}
 
@@ -30,7 +30,7 @@ func (u *Upgrade) chooseTopics() []bmcreport.Topic {
 
 // addHardwareNotes tells what the nodes of a plan will meet in their reboots. None of it blocks them.
 func (u *Upgrade) addHardwareNotes(ctx context.Context, plan *rollout.Plan, powerCycles bool) {
-	if u.noBMC {
+	if u.NoBMC {
 		return
 	}
 
@@ -43,14 +43,14 @@ func (u *Upgrade) addHardwareNotes(ctx context.Context, plan *rollout.Plan, powe
 	for i := range plan.Nodes {
 		p := &plan.Nodes[i]
 
-		n, err := u.live.Node(p.Node)
+		n, err := u.Live.Node(p.Node)
 		reboots := p.Action == rollout.ActionUpgrade && len(p.Stops) > 0
 		if err != nil || !reboots || n.BMC.Address == "" {
 			continue
 		}
 
 		group.Go(func() error {
-			reading, _ := u.live.BMCs().Examine(ctx, n, bmcreport.Ask(u.chooseTopics()...)) // the rollout does not need the BMC
+			reading, _ := u.Live.BMCs().Examine(ctx, n, bmcreport.Ask(u.chooseTopics()...)) // the rollout does not need the BMC
 
 			for _, f := range listHardwareNotes(p.Node, reading, powerCycles) {
 				p.Findings = append(p.Findings, f.About(plan.Cluster, p.Host))

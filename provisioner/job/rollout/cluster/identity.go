@@ -15,15 +15,15 @@ import (
 // CodeWrongMachine is found in this package, because finding it needs the whole inventory.
 const CodeWrongMachine finding.Code = finding.CodeWrongMachine
 
-// identify spares the BMCs of the nodes that the request leaves out.
-func (u *Upgrade) identify(ctx context.Context) error {
-	return u.live.Identify(ctx, func(n inventory.Node) bool { return u.noBMC || slices.Contains(u.exclude, n.Name) })
+// Identify spares the BMCs of the nodes that the request leaves out.
+func (u *Upgrade) Identify(ctx context.Context) error {
+	return u.Live.Identify(ctx, func(n inventory.Node) bool { return u.NoBMC || slices.Contains(u.Exclude, n.Name) })
 }
 
 // anyRunsAnother reports whether identify has met another version of Talos than the target.
 func (u *Upgrade) anyRunsAnother() bool {
-	return slices.ContainsFunc(u.live.Nodes(), func(n inventory.Node) bool {
-		m := u.live.Machine(n)
+	return slices.ContainsFunc(u.Live.Nodes(), func(n inventory.Node) bool {
+		m := u.Live.Machine(n)
 		return m != nil && m.RunsConfig() && m.Running.Version != u.target.String()
 	})
 }
@@ -33,12 +33,12 @@ func (u *Upgrade) addIdentities(plan *rollout.Plan) {
 	for i := range plan.Nodes {
 		p := &plan.Nodes[i]
 		// Hardware may need its BMC to be told from others, so it is only checked before it changes.
-		listed, _ := u.live.Node(p.Node) // findMember tells if it is gone
+		listed, _ := u.Live.Node(p.Node) // findMember tells if it is gone
 		byNodeID := listed.NodeID != "" && (p.Action == rollout.ActionUpgrade || p.Action == rollout.ActionDone)
-		if !byNodeID && (u.noBMC || p.Action != rollout.ActionUpgrade) {
+		if !byNodeID && (u.NoBMC || p.Action != rollout.ActionUpgrade) {
 			continue
 		}
-		n, known := u.live.FindMember(func(n inventory.Node) bool { return n.Name == p.Node })
+		n, known := u.Live.FindMember(func(n inventory.Node) bool { return n.Name == p.Node })
 		u.mu.Lock()
 		facts, seen := u.factsOfNode[p.Host]
 		u.mu.Unlock()
@@ -48,9 +48,9 @@ func (u *Upgrade) addIdentities(plan *rollout.Plan) {
 		}
 		var err error
 		if seen { // otherwise only its BMC can tell
-			err = u.live.ConfirmMachine(n, facts)
+			err = u.Live.ConfirmMachine(n, facts)
 		}
-		if m := u.live.Machine(n); err == nil && m != nil && m.Conflict != "" {
+		if m := u.Live.Machine(n); err == nil && m != nil && m.Conflict != "" {
 			err = errors.New(m.Conflict)
 		}
 		if err != nil {

@@ -16,8 +16,8 @@ import (
 // spoil the comparison.
 func (u *Upgrade) noteNew(ctx context.Context) {
 	var met []*observation.Machine
-	for _, n := range u.live.Nodes() {
-		m := u.live.Machine(n)
+	for _, n := range u.Live.Nodes() {
+		m := u.Live.Machine(n)
 		if m == nil || !m.RunsConfig() {
 			continue
 		}
@@ -36,13 +36,13 @@ func (u *Upgrade) noteNew(ctx context.Context) {
 // noteLayouts keeps the volumes in the machines' records recent, for the day on which one is wiped while it is off.
 func (u *Upgrade) noteLayouts(ctx context.Context) {
 	var observed []*observation.Machine
-	for _, n := range u.live.Nodes() {
-		if m := u.live.Machine(n); m != nil {
+	for _, n := range u.Live.Nodes() {
+		if m := u.Live.Machine(n); m != nil {
 			observed = append(observed, m)
 		}
 	}
 
-	observer, err := u.live.Observer()
+	observer, err := u.Live.Observer()
 	if err == nil {
 		err = observer.NoteLayouts(ctx, observed...)
 	}

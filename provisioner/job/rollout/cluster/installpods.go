@@ -15,12 +15,12 @@ func ConnectPods(ctx context.Context, o Options) (install.Pods, error) {
 		return nil, errors.ErrUnsupported
 	}
 
-	u := newUpgrade(ctx, o)
-	defer u.lost(nil) // it takes no Lease
+	u := Open(ctx, o)
+	defer u.Lost(nil) // it takes no Lease
 
-	u.noBMC = true
+	u.NoBMC = true
 
-	cluster, err := u.findKubernetes(ctx)
+	cluster, err := u.FindKubernetes(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -14,12 +14,12 @@ import (
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 )
 
-// reachKubernetes connects to the Kubernetes API and adds it to the options. If the API cannot be reached, the plan
+// ReachKubernetes connects to the Kubernetes API and adds it to the options. If the API cannot be reached, the plan
 // says so, and reachKubernetes returns no error.
-func (u *Upgrade) reachKubernetes(ctx context.Context, o *rollout.Options) error {
-	u.api = u.live.Clients.Kubernetes
-	if u.api != nil {
-		o.Kubernetes = u.api
+func (u *Upgrade) ReachKubernetes(ctx context.Context, o *rollout.Options) error {
+	u.API = u.Live.Clients.Kubernetes
+	if u.API != nil {
+		o.Kubernetes = u.API
 		return nil
 	}
 	cluster, err := u.connect(ctx)
@@ -32,21 +32,21 @@ func (u *Upgrade) reachKubernetes(ctx context.Context, o *rollout.Options) error
 		o.Kubernetes = rollout.NoKubernetes(err)
 		return nil //nolint:nilerr // the plan reports it, with a hint
 	}
-	k := u.upgrader(cluster)
-	u.api = k
+	k := u.Upgrader(cluster)
+	u.API = k
 	o.Kubernetes, o.Locks = k, []rollout.Locker{k}
 	o.APIHost = u.apiHost(ctx, cluster.Endpoint())
 	return nil
 }
 
-func (u *Upgrade) upgrader(cluster *kubernetes.Cluster) kubernetes.Upgrader {
+func (u *Upgrade) Upgrader(cluster *kubernetes.Cluster) kubernetes.Upgrader {
 	// A hook may change the setting that keeps an operator from allowing an eviction.
 	hasHooks := len(u.Config.Hooks) > 0 || len(u.Tree.Policy(u.Request.Cluster).Hooks) > 0
 
 	return kubernetes.Upgrader{
 		Cluster: cluster,
 		Options: kubernetes.DrainOptions{Bare: u.Request.EvictBarePods, KeepEmptyDir: u.Request.KeepEmptyDir, AskOperators: !hasHooks, Retry: u.Config.Poll},
-		Lease:   kubernetes.LockOptions{Duration: u.Config.LeaseDuration, Renew: u.Config.LeaseRenew, Lost: u.lost},
+		Lease:   kubernetes.LockOptions{Duration: u.Config.LeaseDuration, Renew: u.Config.LeaseRenew, Lost: u.Lost},
 	}
 }
 
@@ -58,7 +58,7 @@ func (u *Upgrade) connect(ctx context.Context) (*kubernetes.Cluster, error) {
 	if known != nil {
 		return known, nil
 	}
-	cluster, err := u.live.Kubernetes(ctx)
+	cluster, err := u.Live.Kubernetes(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +84,7 @@ func (u *Upgrade) apiHost(ctx context.Context, endpoint string) string {
 			return ""
 		}
 	}
-	n, known := u.live.FindMember(func(n inventory.Node) bool { return sameAddress(n.IP, addresses[0]) })
+	n, known := u.Live.FindMember(func(n inventory.Node) bool { return sameAddress(n.IP, addresses[0]) })
 	if !known {
 		return ""
 	}
@@ -118,3 +118,14 @@ func (a unreachableAPI) SyncManifests(_ context.Context, _ []map[string]any, o k
 }
 
 func (a unreachableAPI) RolledOut(context.Context, []map[string]any) error { return a.err }
+
+// FindKubernetes is connect for a cluster that was not observed. It looks for the control planes only if none is at its ip.
+func (u *Upgrade) FindKubernetes(ctx context.Context) (*kubernetes.Cluster, error) {
+	if cluster, err := u.connect(ctx); err == nil {
+		return cluster, nil
+	}
+	if err := u.Identify(ctx); err != nil {
+		return nil, err
+	}
+	return u.connect(ctx)
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/machines"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // selectNodes returns the nodes that the request selects.
@@ -38,7 +39,7 @@ func (u *Upgrade) unselected() (names []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, n := range u.live.Members() {
+	for _, n := range u.Live.Members() {
 		if !slices.ContainsFunc(selected, func(c inventory.Node) bool { return c.Name == n.Name }) {
 			names = append(names, n.Name)
 		}
@@ -72,9 +73,9 @@ func (u *Upgrade) readCanary(hostlist string) ([]string, error) {
 
 // unlocated returns the members whose address is not known.
 func (u *Upgrade) unlocated() []inventory.Node {
-	return slices.DeleteFunc(u.live.Members(), func(n inventory.Node) bool {
-		m := u.live.Machine(n)
-		return n.IP != "" || slices.Contains(u.exclude, n.Name) || m != nil && !m.Member()
+	return slices.DeleteFunc(u.Live.Members(), func(n inventory.Node) bool {
+		m := u.Live.Machine(n)
+		return n.IP != "" || slices.Contains(u.Exclude, n.Name) || m != nil && !m.Member()
 	})
 }
 
@@ -95,21 +96,21 @@ func (u *Upgrade) withUnlocated(plan rollout.Plan) rollout.Plan {
 	return plan
 }
 
-// listMembers reads the inventory again and returns the cluster's nodes. If the inventory has errors, somebody may be
+// ListMembers reads the inventory again and returns the cluster's nodes. If the inventory has errors, somebody may be
 // editing it, and the last version stays in use.
-func (u *Upgrade) listMembers(ctx context.Context) ([]rollout.Member, error) {
-	u.live.Reload(ctx)
+func (u *Upgrade) ListMembers(ctx context.Context) ([]rollout.Member, error) {
+	u.Live.Reload(ctx)
 	known, err := machines.Load(u.State)
 	if err != nil {
 		return nil, err
 	}
 	var members []rollout.Member
-	for _, n := range u.live.Members() {
+	for _, n := range u.Live.Members() {
 		if n.IP == "" || !u.isSelected(n) {
 			continue
 		}
-		held, hint, machine := "", "", known.Find(n, u.live.Fleet.Reported(n.ID()))
-		m := cmp.Or(u.live.Machine(n), &observation.Machine{Node: n, Known: machine})
+		held, hint, machine := "", "", known.Find(n, u.Live.Fleet.Reported(n.ID()))
+		m := cmp.Or(u.Live.Machine(n), &observation.Machine{Node: n, Known: machine})
 		if !m.Member() {
 			continue
 		}
@@ -123,7 +124,7 @@ func (u *Upgrade) listMembers(ctx context.Context) ([]rollout.Member, error) {
 			Access: access, Installed: machine.InstalledInCluster(), Installing: machine.Installing != nil, Fallback: machine.Fallback, FallbackHint: machine.FallbackRemedy(),
 			Boot: machine.Boot, Name: n.Name, Host: n.IP, Schematic: u.desired(n).SchematicID, SchematicContent: u.desired(n).Schematic, Registry: n.InstallerRegistry, SecureBoot: n.SecureBoot, Labels: n.Labels,
 			// The boards of a chassis have the same serial. A serial that no other node has does no harm here.
-			Chassis: cmp.Or(u.live.Fleet.Reported(n.ID()).Serial, machine.Facts.Serial, n.Serial), Held: held, HeldHint: hint,
+			Chassis: cmp.Or(u.Live.Fleet.Reported(n.ID()).Serial, machine.Facts.Serial, n.Serial), Held: held, HeldHint: hint,
 		})
 	}
 	return members, nil
@@ -136,4 +137,17 @@ func (u *Upgrade) isSelected(n inventory.Node) bool {
 		return true
 	}
 	return slices.ContainsFunc(u.Tree.Nodes, func(known inventory.Node) bool { return known.ID() == n.ID() })
+}
+
+// WithStandIn returns the options of an inventory that has the node, with the credentials of a sibling.
+func (o Options) WithStandIn(standIn, sibling inventory.Node) Options {
+	access := o.Access
+	o.standIns = []inventory.Node{standIn}
+	o.Access = func(n inventory.Node) (*talos.Access, error) {
+		if n.ID() == standIn.ID() {
+			n = sibling
+		}
+		return access(n)
+	}
+	return o
 }

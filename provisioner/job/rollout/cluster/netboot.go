@@ -24,7 +24,7 @@ var _ rollout.NetBoot = netBooter{}
 
 // node returns a node with the version that it will boot. A schematic replaces that of the inventory, unless it is empty.
 func (b netBooter) node(name string, target release.Version, schematic string) (inventory.Node, error) {
-	n, err := b.u.live.Node(name)
+	n, err := b.u.Live.Node(name)
 	n.TalosVersion = target.String()
 	if schematic != "" && schematic != n.SchematicID {
 		n.SchematicID, n.Schematic = schematic, nil
@@ -44,7 +44,7 @@ func (b netBooter) May(name string, target release.Version) error {
 }
 
 func (b netBooter) Boot(ctx context.Context, name string, target release.Version) error {
-	turns, err := runStore(b).Records(ctx, b.u.Request.Cluster, b.u.runID)
+	turns, err := RunStore(b).Records(ctx, b.u.Request.Cluster, b.u.runID)
 	if err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func (b netBooter) Boot(ctx context.Context, name string, target release.Version
 	if err != nil {
 		return err
 	}
-	last, err := runStore(b).FindBoot(ctx, name)
+	last, err := RunStore(b).FindBoot(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -65,16 +65,16 @@ func (b netBooter) Boot(ctx context.Context, name string, target release.Version
 
 // selectsOnlyLostNodes reports whether an upgrade has lost each node of the request.
 func (u *Upgrade) selectsOnlyLostNodes() bool {
-	return !slices.ContainsFunc(u.live.Members(), func(n inventory.Node) bool {
-		m := u.live.Machine(n)
+	return !slices.ContainsFunc(u.Live.Members(), func(n inventory.Node) bool {
+		m := u.Live.Machine(n)
 		isLost := m != nil && m.Known.Fallback != nil && !m.RunsConfig()
-		return !isLost && !slices.Contains(u.exclude, n.Name)
+		return !isLost && !slices.Contains(u.Exclude, n.Name)
 	})
 }
 
 // pullBootFiles downloads each version that the nodes of a plan will boot from the network.
 func (u *Upgrade) pullBootFiles(ctx context.Context, plan rollout.Plan) error {
-	begun, err := runStore{u}.Records(ctx, plan.Cluster, plan.Continues)
+	begun, err := RunStore{u}.Records(ctx, plan.Cluster, plan.Continues)
 	if err != nil {
 		return err
 	}

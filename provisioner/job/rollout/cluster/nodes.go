@@ -19,7 +19,7 @@ type talosNodes struct{ u *Upgrade }
 var _ rollout.Talos = talosNodes{}
 
 func (t talosNodes) findNode(host string) (inventory.Node, bool) {
-	return t.u.live.FindMember(func(n inventory.Node) bool { return n.IP == host })
+	return t.u.Live.FindMember(func(n inventory.Node) bool { return n.IP == host })
 }
 
 // admin returns the client for the node at an address.
@@ -29,7 +29,7 @@ func (t talosNodes) admin(host string) (live.Talos, error) {
 		return nil, fmt.Errorf("no node of %s has the address %s in the inventory", t.u.Request.Cluster, host)
 	}
 	_, err := t.u.Access(n)
-	return t.u.live.Talos(n), err
+	return t.u.Live.Talos(n), err
 }
 
 // ask calls a method of the client for the node at an address.
@@ -100,8 +100,8 @@ func (t talosNodes) Upgrade(ctx context.Context, host string, request talos.Upgr
 }
 
 func (t talosNodes) Reboot(ctx context.Context, host string, mode talos.RebootMode) error {
-	if t.u.orderReboot != nil {
-		return t.u.orderReboot()
+	if t.u.OrderReboot != nil {
+		return t.u.OrderReboot()
 	}
 	return t.call(host, func(admin live.Talos) error { return admin.Reboot(ctx, host, mode) })
 }

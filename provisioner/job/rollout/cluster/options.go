@@ -18,8 +18,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// guards returns the options that every kind of rollout has.
-func (u *Upgrade) guards() (rollout.Options, error) {
+// Guards returns the options that every kind of rollout has.
+func (u *Upgrade) Guards() (rollout.Options, error) {
 	timeouts, err := u.timeouts()
 	if err != nil {
 		return rollout.Options{}, api.Invalid(err, "")
@@ -29,11 +29,11 @@ func (u *Upgrade) guards() (rollout.Options, error) {
 		return rollout.Options{}, api.Invalid(err, "")
 	}
 	o := rollout.Options{
-		Cluster: u.Request.Cluster, Software: u.software, Windows: u.windows(u.Tree), Policy: u.policy, Granted: u.granted, OutsideWindow: u.Request.OutsideWindow, Timeouts: timeouts,
-		Members: u.listMembers, Talos: talosNodes{u}, BMC: nodeBMCs{u}, Store: runStore{u}, Custom: custom, NoProbePod: u.Config.NoProbePod,
-		Holder: u.Holder, RunID: cmp.Or(u.partOf, lifecycle.NewRunID(time.Now())), Publish: u.Publish, Line: u.logLine, Log: u.Log,
+		Cluster: u.Request.Cluster, Software: u.Software, Windows: u.windows(u.Tree), Policy: u.policy, Granted: u.granted, OutsideWindow: u.Request.OutsideWindow, Timeouts: timeouts,
+		Members: u.ListMembers, Talos: talosNodes{u}, BMC: nodeBMCs{u}, Store: RunStore{u}, Custom: custom, NoProbePod: u.Config.NoProbePod,
+		Holder: u.Holder, RunID: cmp.Or(u.PartOf, lifecycle.NewRunID(time.Now())), Publish: u.Publish, Line: u.logLine, Log: u.Log,
 	}
-	o.NoWorkloadWait = u.Config.NoWorkloadWait || u.partOf != "" // a pod cannot come back to a disk that is wiped
+	o.NoWorkloadWait = u.Config.NoWorkloadWait || u.PartOf != "" // a pod cannot come back to a disk that is wiped
 	if u.Request.EvictBarePods {
 		o.Accepted = append(o.Accepted, approval.EvictBarePods)
 	}
@@ -44,13 +44,13 @@ func (u *Upgrade) guards() (rollout.Options, error) {
 		o.Accepted = append(o.Accepted, approval.NoSnapshot)
 	}
 	// The daemon gets the digest with a person's confirmation. Its own rollouts are approved by the inventory, anew with each plan.
-	o.Unattended, o.Automatic = u.live.Follows() && u.Request.Digest == "" && u.partOf == "" && !u.automatic, u.automatic
-	repository, err := backup.ForRollouts(u.Backup, u.Config.plainFolder(), u.live)
+	o.Unattended, o.Automatic = u.Live.Follows() && u.Request.Digest == "" && u.PartOf == "" && !u.automatic, u.automatic
+	repository, err := backup.ForRollouts(u.Backup, u.Config.plainFolder(), u.Live)
 	if err != nil {
 		return o, api.Invalid(err, "")
 	}
 	if repository != nil {
-		o.Snapshots = snapshots{backup.Etcd{Cluster: u.live, Repository: repository}}
+		o.Snapshots = snapshots{backup.Etcd{Cluster: u.Live, Repository: repository}}
 		o.SnapshotOptional = repository.IsImplicit()
 	}
 	if u.follows {
@@ -61,9 +61,9 @@ func (u *Upgrade) guards() (rollout.Options, error) {
 
 // options turns the request and the configuration into the options of a run.
 func (u *Upgrade) options(ctx context.Context) (rollout.Options, error) {
-	u.applyPolicy()
+	u.ApplyPolicy()
 	r, c := u.Request, u.Config
-	o, err := u.guards()
+	o, err := u.Guards()
 	if err != nil {
 		return o, err
 	}
@@ -83,11 +83,11 @@ func (u *Upgrade) options(ctx context.Context) (rollout.Options, error) {
 			o.Rotation = u.rotation
 		}
 	}
-	if u.kind().Version == kinds.TalosVersion && (!u.noBMC || u.anyRunsAnother()) { // a comparison is repeated, and spares the factory
+	if u.kind().Version == kinds.TalosVersion && (!u.NoBMC || u.anyRunsAnother()) { // a comparison is repeated, and spares the factory
 		o.Releases, o.ReleasesKept = u.releases(ctx)
 	}
 	o.Target, o.Stops, o.Downgrade, o.Registry, o.KubernetesVersion = u.target, r.Stops, r.Downgrade, c.Registry, r.KubernetesVersion
-	o.Canary, o.OrderLabel, o.Exclude, o.Continue = u.canary, r.Order, u.exclude, r.Continue
+	o.Canary, o.OrderLabel, o.Exclude, o.Continue = u.canary, r.Order, u.Exclude, r.Continue
 	o.ExcludedByInventory, o.SkipManifests = u.excludedByInventory, components.Manifests(r.Manifests) == components.ManifestsSkip
 	o.NoDrain, o.SingleNode, o.NoHealth, o.PowerCycle, o.BMCRescue = r.NoDrain, r.SingleNode, r.NoHealth, r.PowerCycle, r.BMCRescue
 	switch r.Method {
@@ -100,11 +100,11 @@ func (u *Upgrade) options(ctx context.Context) (rollout.Options, error) {
 	if o.NoDrain {
 		return o, nil
 	}
-	if err := u.reachKubernetes(ctx, &o); err != nil {
+	if err := u.ReachKubernetes(ctx, &o); err != nil {
 		return o, err
 	}
 	// The API may need the node that is lost. Such a node has no pods to evict, and `resume` uncordons it afterwards.
-	o.NoDrain = u.api == nil && o.NetBoot != nil && u.selectsOnlyLostNodes()
+	o.NoDrain = u.API == nil && o.NetBoot != nil && u.selectsOnlyLostNodes()
 	return o, nil
 }
 

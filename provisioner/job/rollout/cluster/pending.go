@@ -60,7 +60,7 @@ func (e *effects) saw(host string, r talos.Running) {
 func (u *Upgrade) planEffects(ctx context.Context) {
 	u.effects.mu.Lock()
 	defer u.effects.mu.Unlock()
-	u.effects.cluster = u.live.Name
+	u.effects.cluster = u.Live.Name
 	u.effects.restarted = pending.CacheRestarted(func(restart workloads.Restart) bool {
 		cluster, err := u.connect(ctx)
 		return err == nil && cluster.HasRestarted(ctx, restart)

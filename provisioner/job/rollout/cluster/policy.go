@@ -30,8 +30,8 @@ func (u *Upgrade) permissions(tree *inventory.Tree) []permission {
 	}
 }
 
-// applyPolicy adds to the request what the cluster's section `upgrade` allows. A flag comes first.
-func (u *Upgrade) applyPolicy() {
+// ApplyPolicy adds to the request what the cluster's section `upgrade` allows. A flag comes first.
+func (u *Upgrade) ApplyPolicy() {
 	for _, p := range u.permissions(u.Tree) {
 		if p.granted && !*p.flag {
 			*p.flag, u.granted = true, append(u.granted, p.risk)
@@ -44,14 +44,14 @@ func (u *Upgrade) applyPolicy() {
 
 // policy returns what the newest inventory allows (I18).
 func (u *Upgrade) policy() rollout.Policy {
-	tree, _ := u.live.NewestTree()
+	tree, _ := u.Live.NewestTree()
 	policy := rollout.Policy{Windows: u.windows(tree)}
 	for _, p := range u.permissions(tree) {
 		if p.granted {
 			policy.Granted = append(policy.Granted, p.risk)
 		}
 	}
-	if !u.kind().OneNode && u.partOf == "" && !u.Request.Defrag { // an operator has named the node, and etcd needs room on all members
+	if !u.kind().OneNode && u.PartOf == "" && !u.Request.Defrag { // an operator has named the node, and etcd needs room on all members
 		before := u.excludedBy(u.Tree) // which --exclude may have replaced
 		policy.Exclude = slices.DeleteFunc(u.excludedBy(tree), func(name string) bool { return slices.Contains(before, name) })
 	}

@@ -39,7 +39,7 @@ func (c proposedConfigs) Drift(ctx context.Context, name, host, _ string) rollou
 		return rollout.Drift{Findings: []finding.Finding{finding.Find(finding.CodeConfigUnknown, name, "%s", why)}}
 	}
 	const failed = "its machine config cannot be compared"
-	inUse, err := c.u.live.Node(name)
+	inUse, err := c.u.Live.Node(name)
 	if err != nil || ctx.Err() != nil {
 		return unknown(failed)
 	}
@@ -52,7 +52,7 @@ func (c proposedConfigs) Drift(ctx context.Context, name, host, _ string) rollou
 		return rollout.Drift{}
 	}
 	inUse.IP = host
-	found, err := compare.OfNode(ctx, c.u.live.Talos(inUse), host, proposed, wanted)
+	found, err := compare.OfNode(ctx, c.u.Live.Talos(inUse), host, proposed, wanted)
 	if err != nil {
 		return unknown(failed)
 	}

@@ -35,7 +35,7 @@ func (u *Upgrade) schematicOf(installer string) *schematic.Schematic {
 	if err != nil {
 		return nil
 	}
-	for _, n := range u.live.LoadedTree().Nodes {
+	for _, n := range u.Live.LoadedTree().Nodes {
 		if n.Schematic != nil && n.SchematicID == image.Schematic {
 			return n.Schematic
 		}

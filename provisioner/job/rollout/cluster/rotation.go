@@ -13,14 +13,14 @@ import (
 
 // newRotation returns nil unless the cluster's bundle is in a rotation. The plan reports a bundle that cannot be read.
 func (u *Upgrade) newRotation(timeouts guard.Timeouts) *rotate.Pass {
-	for _, n := range u.live.Nodes() {
+	for _, n := range u.Live.Nodes() {
 		if !n.GeneratesConfig() {
 			continue
 		}
 		source := u.source(u.Inventory)
 		file := rotate.IdentifyBundle(source, n) // first, so that it is never newer than the pass
 		if bundle, _ := source.Bundle(n); bundle != nil && bundle.Rotation != nil {
-			return &rotate.Pass{Bundle: bundle, File: file, Cluster: u.live, Members: u.listMembers, Timeouts: timeouts}
+			return &rotate.Pass{Bundle: bundle, File: file, Cluster: u.Live, Members: u.ListMembers, Timeouts: timeouts}
 		}
 		break
 	}
@@ -35,14 +35,14 @@ func (u *Upgrade) noteRotation() error {
 	case u.rotation != nil: // what only the inventory allows must not outlast it as a flag
 		return u.rotation.BeginWithFlags(api.RotationCommand(u.asked).Flags)
 	case u.kind().Configures:
-		return rotate.Forget(u.live)
+		return rotate.Forget(u.Live)
 	}
 	return nil
 }
 
 // addStalePods lists all pods, so a comparison does without it.
 func (u *Upgrade) addStalePods(ctx context.Context, plan *rollout.Plan) {
-	if plan.Rotation == nil || u.noBMC || u.Request.NoDrain {
+	if plan.Rotation == nil || u.NoBMC || u.Request.NoDrain {
 		return
 	}
 	switch pods, err := u.rotation.StalePods(ctx); {

@@ -16,33 +16,36 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
-// runStore stores upgrades in the state.
-type runStore struct{ u *Upgrade }
+// RunStore stores upgrades in the state.
+type RunStore struct{ u *Upgrade }
 
-var _ rollout.Store = runStore{}
+// Runs returns the store of the rollouts of the cluster.
+func (u *Upgrade) Runs() RunStore { return RunStore{u} }
+
+var _ rollout.Store = RunStore{}
 
 // Lock claims the cluster. No other process can open a state file, because the kernel locks it until this process ends.
-func (s runStore) Lock(ctx context.Context, cluster, _ string) (func(context.Context) error, error) {
-	if err := clusters.RefuseDuringRestore(s.u.live.Registry(), cluster); err != nil {
+func (s RunStore) Lock(ctx context.Context, cluster, _ string) (func(context.Context) error, error) {
+	if err := clusters.RefuseDuringRestore(s.u.Live.Registry(), cluster); err != nil {
 		return nil, fmt.Errorf("%w: %w", workloads.ErrLocked, err)
 	}
-	if _, err := s.u.live.Registry().Update(cluster, func(*record.Cluster) {}); err != nil { // the rollout follows it through a rename
+	if _, err := s.u.Live.Registry().Update(cluster, func(*record.Cluster) {}); err != nil { // the rollout follows it through a rename
 		return nil, err
 	}
-	release, err := s.u.live.Claim(ctx, s.u.kind().Noun+" of "+cluster)
+	release, err := s.u.Live.Claim(ctx, s.u.kind().Noun+" of "+cluster)
 	s.u.claimed.Store(err == nil)
 	return release, err
 }
 
 // storedName is the former name of a renamed cluster until Lock has moved its rollout, which a plan may not do.
-func (s runStore) storedName(cluster string) (string, error) {
+func (s RunStore) storedName(cluster string) (string, error) {
 	if s.u.claimed.Load() {
 		return cluster, nil
 	}
-	return s.u.live.Registry().StoredName(cluster)
+	return s.u.Live.Registry().StoredName(cluster)
 }
 
-func (s runStore) Run(_ context.Context, cluster string) (run rollout.Run, found bool, err error) {
+func (s RunStore) Run(_ context.Context, cluster string) (run rollout.Run, found bool, err error) {
 	stored, err := s.storedName(cluster)
 	if err != nil || stored == "" {
 		return run, false, err
@@ -53,11 +56,11 @@ func (s runStore) Run(_ context.Context, cluster string) (run rollout.Run, found
 	return run, found, err
 }
 
-func (s runStore) SaveRun(_ context.Context, run rollout.Run) error {
+func (s RunStore) SaveRun(_ context.Context, run rollout.Run) error {
 	return s.u.State.SaveUpgradeRun(run.Cluster, run)
 }
 
-func (s runStore) Records(_ context.Context, cluster, run string) ([]rollout.Record, error) {
+func (s RunStore) Records(_ context.Context, cluster, run string) ([]rollout.Record, error) {
 	stored, err := s.storedName(cluster)
 	if err != nil || stored == "" {
 		return nil, err
@@ -76,9 +79,9 @@ func (s runStore) Records(_ context.Context, cluster, run string) ([]rollout.Rec
 	return records, err
 }
 
-func (s runStore) Tell(_ context.Context, event store.Event) error { return s.u.State.Tell(event) }
+func (s RunStore) Tell(_ context.Context, event store.Event) error { return s.u.State.Tell(event) }
 
-func (s runStore) Record(_ context.Context, record rollout.Record, event store.Event) error {
+func (s RunStore) Record(_ context.Context, record rollout.Record, event store.Event) error {
 	if s.u.kind().Version == kinds.TalosVersion && record.State == lifecycle.Upgraded {
 		if err := s.u.State.SetTalosVersion(record.Cluster, record.Node, record.Target.String()); err != nil {
 			return err
@@ -88,18 +91,18 @@ func (s runStore) Record(_ context.Context, record rollout.Record, event store.E
 		}
 	}
 	if record.State == lifecycle.Upgraded && record.KubernetesName != "" && !s.u.etcdNoted.Swap(true) {
-		if _, err := s.u.live.Registry().NoteEtcd(record.Cluster); err != nil {
+		if _, err := s.u.Live.Registry().NoteEtcd(record.Cluster); err != nil {
 			return err
 		}
 	}
-	if s.u.partOf != "" && record.State == lifecycle.Upgraded { // readers would label it as the end of the wipe
+	if s.u.PartOf != "" && record.State == lifecycle.Upgraded { // readers would label it as the end of the wipe
 		event.State = string(lifecycle.Pending)
 	}
 	return s.u.State.RecordUpgrade(record.Cluster, record.Node, record, event)
 }
 
 // ReplaceRecords stores records without an event.
-func (s runStore) ReplaceRecords(_ context.Context, records []rollout.Record) error {
+func (s RunStore) ReplaceRecords(_ context.Context, records []rollout.Record) error {
 	for _, r := range records {
 		if err := s.u.State.SaveUpgradeRecord(r.Cluster, r.Node, r); err != nil {
 			return err
@@ -110,7 +113,7 @@ func (s runStore) ReplaceRecords(_ context.Context, records []rollout.Record) er
 
 // IsReinstalled reports whether the installation that configured a node began after a record was written. A new mainboard counts
 // too, because the turn of the old one could never end.
-func (s runStore) IsReinstalled(_ context.Context, r rollout.Record) (bool, error) {
+func (s RunStore) IsReinstalled(_ context.Context, r rollout.Record) (bool, error) {
 	installed, _, err := s.u.State.Node(r.Cluster, r.Node)
 	second, _, _ := strings.Cut(lifecycle.NewRunID(r.Since), "-") // the ID of a job begins with its time
 	return installed.Since.After(r.Since) && installed.ConfiguredBy > second || s.hasNewBoard(r), err
@@ -118,13 +121,13 @@ func (s runStore) IsReinstalled(_ context.Context, r rollout.Record) (bool, erro
 
 // hasNewBoard is only true if the inventory names the machine that runs at the node's address now (I5). At another
 // address, it is another node that has got the name (I11).
-func (s runStore) hasNewBoard(r rollout.Record) bool {
-	n, err := s.u.live.Node(r.Node)
+func (s RunStore) hasNewBoard(r rollout.Record) bool {
+	n, err := s.u.Live.Node(r.Node)
 	if err != nil {
 		return false
 	}
 
-	m := s.u.live.Machine(n)
+	m := s.u.Live.Machine(n)
 	if m == nil || !m.Running.Reached || m.Conflict != "" || m.Address() != r.Host {
 		return false
 	}
@@ -132,11 +135,11 @@ func (s runStore) hasNewBoard(r rollout.Record) bool {
 	was, is := identity.NormalizeUUID(r.UUID), identity.NormalizeUUID(m.Running.Facts.UUID)
 	isOtherBoard := was != "" && is != "" && was != is
 
-	return isOtherBoard && s.u.live.ConfirmMachine(n, m.Running.Facts) == nil
+	return isOtherBoard && s.u.Live.ConfirmMachine(n, m.Running.Facts) == nil
 }
 
 // InstallOrders returns what NoteInstallOrder has stored, by host.
-func (s runStore) InstallOrders(context.Context) (map[string]record.InstallOrder, error) {
+func (s RunStore) InstallOrders(context.Context) (map[string]record.InstallOrder, error) {
 	orders, err := s.u.State.InstallOrders()
 	byHost := make(map[string]record.InstallOrder, len(orders))
 	for _, o := range orders {
@@ -146,6 +149,6 @@ func (s runStore) InstallOrders(context.Context) (map[string]record.InstallOrder
 }
 
 // NoteInstallOrder replaces the order of a host.
-func (s runStore) NoteInstallOrder(_ context.Context, order record.InstallOrder) error {
+func (s RunStore) NoteInstallOrder(_ context.Context, order record.InstallOrder) error {
 	return s.u.State.SaveInstallOrder(order)
 }

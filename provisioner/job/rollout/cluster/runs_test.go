@@ -35,7 +35,7 @@ func TestTheStatusHasTheVersionOfTheLastFinishedTalosUpgrade(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		runs := runStore{&Upgrade{Options: Options{State: state}, software: step.software, effects: newEffects(state)}}
+		runs := RunStore{&Upgrade{Options: Options{State: state}, Software: step.software, effects: newEffects(state)}}
 		record := rollout.Record{Cluster: "a", Node: "n1", State: step.state, Target: target, Since: time.Now()}
 		if err := runs.Record(t.Context(), record, store.Event{}); err != nil {
 			t.Fatal(err)

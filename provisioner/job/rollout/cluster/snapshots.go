@@ -7,7 +7,6 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/provisioner/api"
-	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/backup"
 	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
@@ -41,14 +40,14 @@ func (s snapshots) Take(ctx context.Context, _ string) (string, error) {
 	return saved.Location, err
 }
 
-// storageFindings returns why the snapshot would fail. command starts the same job without one.
-func (u *Upgrade) storageFindings(ctx context.Context, o rollout.Options, command string) []finding.Finding {
+// StorageFindings returns why the snapshot would fail. command starts the same job without one.
+func (u *Upgrade) StorageFindings(ctx context.Context, o rollout.Options, command string) []finding.Finding {
 	s, configured := o.Snapshots.(snapshots)
 	if !configured {
 		return nil
 	}
 	check := s.etcd.CheckStorage
-	if u.noBMC { // the disk of a pipeline says nothing about the daemon's
+	if u.NoBMC { // the disk of a pipeline says nothing about the daemon's
 		check = s.etcd.Repository.Check
 	}
 	err := check(ctx)
@@ -61,7 +60,7 @@ func (u *Upgrade) storageFindings(ctx context.Context, o rollout.Options, comman
 		return []finding.Finding{f}
 	}
 	f.Hint = "fix the backup storage; or, if this cannot wait, go without a snapshot: `" + command + "`"
-	if u.noBMC && (errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist)) { // a comparison in a pipeline lacks the daemon's key
+	if u.NoBMC && (errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist)) { // a comparison in a pipeline lacks the daemon's key
 		f.Blocks = finding.ScopeNote
 	}
 	return []finding.Finding{f}
@@ -79,22 +78,9 @@ func (u *Upgrade) checkSnapshotStorage(ctx context.Context, o rollout.Options, p
 	if plan.Continues != "" {
 		command = advice.Resume.Of(plan.Cluster).With("--no-snapshot").String()
 	}
-	findings := u.storageFindings(ctx, o, command)
+	findings := u.StorageFindings(ctx, o, command)
 	if o.SnapshotOptional && len(findings) > 0 { // it is tried, but must not be promised
 		plan.Snapshot = ""
 	}
 	plan.Findings = append(plan.Findings, findings...)
-}
-
-// snapshotFindings is checkSnapshotStorage for the removal of a living node.
-func (r *Removal) snapshotFindings(ctx context.Context, s situation) []finding.Finding {
-	switch {
-	case r.options.Snapshots == nil || s.Running.Role != rollout.ControlPlane && s.Etcd.Member != observation.Yes:
-		return nil
-	case r.NoSnapshot:
-		return []finding.Finding{finding.Find(finding.CodeNoSnapshot, r.node.Name, "accepted risk (--no-snapshot): it is removed without an etcd snapshot")}
-	}
-	waived := r.RemovalRequest
-	waived.NoSnapshot = true
-	return r.u.storageFindings(ctx, r.options, api.RemovalCommand(waived))
 }

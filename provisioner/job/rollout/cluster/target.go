@@ -16,12 +16,12 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 )
 
-func (u *Upgrade) kind() kinds.Kind { return kinds.Of(u.software) }
+func (u *Upgrade) kind() kinds.Kind { return kinds.Of(u.Software) }
 
 // chooseTarget sets the target to the version in the request, to that of the unfinished run, or to that in the inventory.
 func (u *Upgrade) chooseTarget(ctx context.Context) error {
 	named, err := u.Request.Kind()
-	u.software = rollout.Software(named)
+	u.Software = rollout.Software(named)
 	switch kind := u.kind(); {
 	case err != nil:
 		return err
@@ -44,14 +44,14 @@ func (u *Upgrade) chooseTarget(ctx context.Context) error {
 		}
 		return nil
 	case u.Request.Continue:
-		run, found, err := runStore{u}.Run(ctx, u.Request.Cluster)
+		run, found, err := RunStore{u}.Run(ctx, u.Request.Cluster)
 		if err != nil {
 			return err
 		}
 		if !found || !run.Finished.IsZero() {
 			return api.Invalid(errors.New("there is no unfinished upgrade of "+u.Request.Cluster+": start one without --continue"), "")
 		}
-		u.software, u.target, u.follows = run.Software, run.Target, u.follows || run.Follows
+		u.Software, u.target, u.follows = run.Software, run.Target, u.follows || run.Follows
 		return nil
 	}
 	return u.followInventory("--to")

@@ -27,12 +27,12 @@ func digestOf(config []byte) string {
 
 // read returns the client for a node at an address, and the node's configs.
 func (c *nodeConfigs) read(ctx context.Context, name, host string) (admin live.Talos, active, stored []byte, err error) {
-	n, err := c.u.live.Node(name)
+	n, err := c.u.Live.Node(name)
 	if err != nil {
 		return nil, nil, nil, err
 	}
 	n.IP = host
-	admin = c.u.live.Talos(n)
+	admin = c.u.Live.Talos(n)
 	active, stored, err = admin.Configs(ctx, host)
 	return admin, active, stored, err
 }

@@ -38,7 +38,7 @@ func newConfigsOf(ctx context.Context, node *twoConfigs) *nodeConfigs {
 	o := Options{Simulated: &set, Tree: &inventory.Tree{Nodes: []inventory.Node{{Cluster: "prod", Name: "w-1"}}}}
 	o.Request.Cluster = "prod"
 
-	return &nodeConfigs{u: newUpgrade(ctx, o)}
+	return &nodeConfigs{u: Open(ctx, o)}
 }
 
 func TestI21ARollbackSetsAnMTUBackBeforeItRemovesTheKey(t *testing.T) {

@@ -17,29 +17,29 @@ const membersTimeout = 8 * time.Second
 
 // Unmanaged returns the members of the cluster that have no file. It must be called after Compare.
 func (u *Upgrade) Unmanaged(ctx context.Context) ([]api.UnmanagedMember, error) {
-	members, err := u.findUnmanaged(ctx)
+	members, err := u.FindUnmanaged(ctx)
 	return unmanaged.Describe(members), err
 }
 
-// findUnmanaged uses the machines that identify has observed.
-func (u *Upgrade) findUnmanaged(ctx context.Context) ([]unmanaged.Member, error) {
-	observer, err := u.live.Observer()
+// FindUnmanaged uses the machines that identify has observed.
+func (u *Upgrade) FindUnmanaged(ctx context.Context) ([]unmanaged.Member, error) {
+	observer, err := u.Live.Observer()
 	if err != nil {
 		return nil, err
 	}
-	s := unmanaged.Survey{Cluster: u.Request.Cluster, Files: u.live.LoadedTree().Nodes, Known: observer.Known, Probe: observer.Probe}
+	s := unmanaged.Survey{Cluster: u.Request.Cluster, Files: u.Live.LoadedTree().Nodes, Known: observer.Known, Probe: observer.Probe}
 	s.Accepts = func(ctx context.Context, n inventory.Node, host string) bool {
-		return u.live.Talos(n).Inspect(ctx, host).Reached
+		return u.Live.Talos(n).Inspect(ctx, host).Reached
 	}
 	var planes []verdict.EtcdNode
-	for _, n := range u.live.Nodes() {
-		m := u.live.Machine(n)
+	for _, n := range u.Live.Nodes() {
+		m := u.Live.Machine(n)
 		if m == nil {
 			continue
 		}
 		s.Observed = append(s.Observed, m)
 		if m.Running.Reached && m.Role == observation.ControlPlane && m.Stale() == nil {
-			planes = append(planes, verdict.EtcdNode{Name: n.Name, Host: m.Address(), API: u.live.Talos(n)})
+			planes = append(planes, verdict.EtcdNode{Name: n.Name, Host: m.Address(), API: u.Live.Talos(n)})
 		}
 	}
 	if len(planes) == 0 {

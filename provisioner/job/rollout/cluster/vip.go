@@ -7,7 +7,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 )
 
-func (u *Upgrade) moveVIP(ctx context.Context, admin guard.VIPNode, host string) error {
+func (u *Upgrade) MoveVIP(ctx context.Context, admin guard.VIPNode, host string) error {
 	return guard.MoveVIP(ctx, admin, host, u.Config.CallTimeout, u.Config.Poll)
 }
 
@@ -17,5 +17,5 @@ func (t talosNodes) HoldsVIP(ctx context.Context, host string) (bool, error) {
 }
 
 func (t talosNodes) MoveVIP(ctx context.Context, host string) error {
-	return t.call(host, func(admin live.Talos) error { return t.u.moveVIP(ctx, admin, host) })
+	return t.call(host, func(admin live.Talos) error { return t.u.MoveVIP(ctx, admin, host) })
 }

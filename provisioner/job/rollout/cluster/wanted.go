@@ -50,13 +50,13 @@ func Requests(tree *inventory.Tree, cluster string) []api.UpgradeRequest {
 // Follow makes the upgrade ask newest for what is wanted, instead of the folder that it was made from. If always is true,
 // it also does so for a stored run that does not say where its target came from.
 func (u *Upgrade) Follow(newest func() source.Generation, always bool) {
-	u.live.Follow(newest)
+	u.Live.Follow(newest)
 	u.follows, u.automatic = always, always
 }
 
 // wanted returns an error if the newest inventory no longer names the target for a node (I17).
 func (u *Upgrade) wanted(_ context.Context, r rollout.Record) error {
-	tree, folder := u.live.NewestTree()
+	tree, folder := u.Live.NewestTree()
 	nodes := tree.Nodes
 	i := slices.IndexFunc(nodes, func(n inventory.Node) bool { return n.Cluster == r.Cluster && n.Name == r.Node })
 	if i < 0 {
@@ -70,7 +70,7 @@ func (u *Upgrade) wanted(_ context.Context, r rollout.Record) error {
 	goesBack := err == nil && u.kind().Version == kinds.TalosVersion && version.Compare(r.From) <= 0 && version.Compare(r.Target) <= 0
 	switch {
 	case err != nil || version != u.target:
-		err = fmt.Errorf("the inventory specifies %s %s for %s, and not %s", u.software, cmp.Or(text, "without a version"), r.Node, u.target)
+		err = fmt.Errorf("the inventory specifies %s %s for %s, and not %s", u.Software, cmp.Or(text, "without a version"), r.Node, u.target)
 	case schematic != "" && schematic != r.Schematic:
 		err = fmt.Errorf("the inventory specifies a different schematic for %s", r.Node)
 	}

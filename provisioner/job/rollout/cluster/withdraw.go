@@ -26,11 +26,11 @@ func (u *Upgrade) Uncordon(ctx context.Context, all bool) (rollout.Result, error
 
 // cleanupRunner returns a runner without a target. It can compare configs if the request is for them.
 func (u *Upgrade) cleanupRunner(ctx context.Context) (*rollout.Runner, error) {
-	if u.software = rollout.SoftwareReboot; u.Request.Config {
-		u.software = rollout.SoftwareConfig
+	if u.Software = rollout.SoftwareReboot; u.Request.Config {
+		u.Software = rollout.SoftwareConfig
 	}
-	u.noBMC = true
-	if err := u.identify(ctx); err != nil {
+	u.NoBMC = true
+	if err := u.Identify(ctx); err != nil {
 		return nil, err
 	}
 	options, err := u.options(ctx)

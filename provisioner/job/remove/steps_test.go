@@ -1,4 +1,4 @@
-package cluster
+package remove
 
 import (
 	"path/filepath"

@@ -1,4 +1,4 @@
-package cluster
+package remove
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/machines"
@@ -27,7 +28,7 @@ type removalChange struct {
 
 // Plan refuses at once, because the person who waits for a removal can do more about a finding than a gate.
 func (c *removalChange) Plan(ctx context.Context, _ rollout.Survey) (rollout.Plan, []rollout.Task, error) {
-	r, empty := c.r, rollout.Plan{Cluster: c.r.node.Cluster, Software: c.r.u.software}
+	r, empty := c.r, rollout.Plan{Cluster: c.r.node.Cluster, Software: c.r.u.Software}
 	if c.done {
 		return empty, nil, nil
 	}
@@ -39,7 +40,7 @@ func (c *removalChange) Plan(ctx context.Context, _ rollout.Survey) (rollout.Pla
 		return empty, nil, err
 	}
 	if refused := plan.Refused(); len(refused) > 0 {
-		return empty, nil, live.Refused("refused, and nothing was touched: " + Codes(refused))
+		return empty, nil, live.Refused("refused, and nothing was touched: " + cluster.Codes(refused))
 	}
 	s := plan.observed
 	if r.Digest != "" && r.Digest != plan.Digest() {
@@ -87,7 +88,7 @@ func (*removalChange) Verify(context.Context, *rollout.Work) error { return nil 
 
 // member returns the one node that the loop looks at. The hold that the removal itself sets does not stop it.
 func (r *Removal) member(ctx context.Context) ([]rollout.Member, error) {
-	members, err := r.u.listMembers(ctx)
+	members, err := r.u.ListMembers(ctx)
 	if err != nil || r.Dead {
 		return nil, err
 	}
@@ -98,7 +99,7 @@ func (r *Removal) member(ctx context.Context) ([]rollout.Member, error) {
 
 // ended returns the error of a removal from that of its rollout.
 func (r *Removal) ended(result rollout.Result, err error) error {
-	if cause := context.Cause(r.u.ctx); err != nil && cause != nil && !errors.Is(cause, context.Canceled) {
+	if cause := context.Cause(r.u.Ctx); err != nil && cause != nil && !errors.Is(cause, context.Canceled) {
 		return fmt.Errorf("%s: %w", r.node.Name, cause)
 	}
 	switch {
@@ -115,12 +116,17 @@ func (r *Removal) ended(result rollout.Result, err error) error {
 // only the run is stored, and only while it owes the step "after" of a hook. Its approval ends with the process: nothing
 // continues a removal but a person who confirms a new plan.
 type removalStore struct {
-	runStore
+	cluster.RunStore
+	u *cluster.Upgrade
 	r *nodeJob // nil after its process has ended
 }
 
+func newRemovalStore(u *cluster.Upgrade, r *nodeJob) removalStore {
+	return removalStore{u.Runs(), u, r}
+}
+
 func (s removalStore) Run(_ context.Context, cluster string) (run rollout.Run, found bool, err error) {
-	stored, err := s.u.live.Registry().Find(cluster)
+	stored, err := s.u.Live.Registry().Find(cluster)
 	if err != nil || stored.Removal == nil {
 		return run, false, err
 	}
@@ -136,7 +142,7 @@ func (s removalStore) SaveRun(_ context.Context, run rollout.Run) (err error) {
 			return err
 		}
 	}
-	_, err = s.u.live.Registry().Update(run.Cluster, func(c *record.Cluster) { c.Removal = text })
+	_, err = s.u.Live.Registry().Update(run.Cluster, func(c *record.Cluster) { c.Removal = text })
 	return err
 }
 
@@ -156,11 +162,11 @@ func (s removalStore) Record(ctx context.Context, _ rollout.Record, event store.
 }
 
 // EndRemovalHooks runs the steps "after" that an interrupted removal or wipe of the cluster owes, if there are any.
-func (u *Upgrade) EndRemovalHooks(ctx context.Context) error {
-	runs := removalStore{runStore: runStore{u}}
+func EndRemovalHooks(ctx context.Context, u *cluster.Upgrade) error {
+	runs := newRemovalStore(u, nil)
 	if _, owes, err := runs.Run(ctx, u.Request.Cluster); err != nil || !owes {
 		return err
 	}
-	_, err := u.abandon(ctx, runs)
+	_, err := u.AbandonIn(ctx, runs)
 	return err
 }

@@ -1,4 +1,4 @@
-package cluster
+package remove
 
 import (
 	"cmp"
@@ -118,7 +118,7 @@ func (r *Removal) reset(ctx context.Context, s situation) error {
 	}
 	late := r.live.Await(ctx, r.u.Config.RebootTimeout, func(ctx context.Context) (string, error) {
 		if s.BMCErr == nil && !r.node.BMC.NeverOff {
-			state, err := r.u.powerState(ctx, r.node)
+			state, err := r.u.PowerState(ctx, r.node)
 			if err == nil && state == string(bmc.Off) {
 				return "", nil
 			}
@@ -153,7 +153,7 @@ func (r *Removal) switchOff(ctx context.Context, s situation) error {
 	}
 	cut := func(session *power.Session, permit preflight.Permit) error { return session.PowerOff(ctx, permit) }
 
-	err := r.u.changePower(ctx, r.node, check, cut)
+	err := r.u.ChangePower(ctx, r.node, check, cut)
 
 	running, isUpdate := errors.AsType[*power.UpdateError](err)
 	if !isUpdate {
@@ -167,15 +167,15 @@ func (r *Removal) switchOff(ctx context.Context, s situation) error {
 		return err
 	}
 
-	return r.u.changePower(ctx, r.node, check, cut)
+	return r.u.ChangePower(ctx, r.node, check, cut)
 }
 
 func (r *Removal) deleteNode(ctx context.Context, s situation) error {
-	if r.u.api == nil {
+	if r.u.API == nil {
 		return errors.New("cannot reach the Kubernetes API")
 	}
 	return r.live.Await(ctx, r.u.Config.GateTimeout, func(ctx context.Context) (string, error) {
-		return "", r.u.api.DeleteNode(ctx, s.object.Name)
+		return "", r.u.API.DeleteNode(ctx, s.object.Name)
 	})
 }
 

@@ -1,4 +1,4 @@
-package cluster
+package remove
 
 import (
 	"cmp"
@@ -16,6 +16,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/diskwipe"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
@@ -34,12 +35,12 @@ type Wipe struct {
 	machine *observation.Machine
 	consent preflight.Consent
 	// reboot is nil unless a disk is only released by a reset.
-	reboot     *Upgrade
+	reboot     *cluster.Upgrade
 	rebootPlan rollout.Plan
 }
 
 // NewWipe reads the request. The request in the options is ignored.
-func NewWipe(ctx context.Context, o Options, r api.WipeRequest) (*Wipe, error) {
+func NewWipe(ctx context.Context, o cluster.Options, r api.WipeRequest) (*Wipe, error) {
 	method, err := preflight.ParseMethod("method", cmp.Or(r.Method, string(talos.WipeFast)))
 	if err != nil {
 		return nil, api.Invalid(err, "")
@@ -48,19 +49,19 @@ func NewWipe(ctx context.Context, o Options, r api.WipeRequest) (*Wipe, error) {
 		Cluster: r.Cluster, OutsideWindow: r.OutsideWindow, NoDrain: r.NoDrain, NoHealth: r.NoHealth, NoSnapshot: r.NoSnapshot, SingleNode: r.SingleNode,
 		EvictBarePods: r.EvictBarePods, DrainTimeout: r.DrainTimeout, AcceptDegradedStorage: r.AcceptDegradedStorage,
 	}
-	u := newUpgrade(ctx, o)
-	w := &Wipe{request: r, method: method, nodeJob: nodeJob{id: lifecycle.NewRunID(time.Now()), live: u.live, u: u, again: api.WipeCommand(r), state: lifecycle.Upgrading}}
+	u := cluster.Open(ctx, o)
+	w := &Wipe{request: r, method: method, nodeJob: nodeJob{id: lifecycle.NewRunID(time.Now()), live: u.Live, u: u, again: api.WipeCommand(r), state: lifecycle.Upgrading}}
 	var known bool
-	if w.node, known = u.live.FindMember(func(n inventory.Node) bool { return n.Name == r.Node }); !known {
+	if w.node, known = u.Live.FindMember(func(n inventory.Node) bool { return n.Name == r.Node }); !known {
 		return nil, api.Invalid(fmt.Errorf("the inventory has no node %s in %s", r.Node, r.Cluster), "")
 	}
-	for _, n := range u.live.Nodes() {
+	for _, n := range u.Live.Nodes() {
 		if n.Name != r.Node {
-			u.exclude = append(u.exclude, n.Name)
+			u.Exclude = append(u.Exclude, n.Name)
 		}
 	}
-	u.software, u.skipsChecks = rollout.SoftwareWipe, r.SkipChecks
-	w.options, err = u.guards()
+	u.Software, u.SkipsChecks = rollout.SoftwareWipe, r.SkipChecks
+	w.options, err = u.Guards()
 	w.options.NoDrain, w.options.Snapshots = r.NoDrain, nil // no data disk has etcd's data
 	return w, err
 }
@@ -74,7 +75,7 @@ func (w *Wipe) Plan(ctx context.Context) (api.WipePlan, error) {
 	}
 	w.readDisks(ctx, m)
 	if m.Usage != nil {
-		w.u.readClaims(ctx, m)
+		w.u.ReadClaims(ctx, m)
 	}
 	w.machine, w.reboot = m, nil
 	w.consent = preflight.Consent{Installation: m.Running.SystemVolume, Volumes: preflight.ParseVolumes(w.request.WipeVolumes), Command: w.commandWith}
@@ -130,7 +131,7 @@ func (w *Wipe) planDisks() (refusals []preflight.Refusal, err error) {
 
 // planGuards returns what the cluster has against the wipe of a member, and plans its reboot if it needs one.
 func (w *Wipe) planGuards(ctx context.Context) ([]finding.Finding, error) {
-	switch run, stored, err := (runStore{w.u}).Run(ctx, w.node.Cluster); {
+	switch run, stored, err := (w.u.Runs()).Run(ctx, w.node.Cluster); {
 	case err != nil:
 		return nil, err
 	case stored && run.Finished.IsZero(): // it may be the reboot of this wipe, and the reason why the node is silent
@@ -159,9 +160,9 @@ func (w *Wipe) planGuards(ctx context.Context) ([]finding.Finding, error) {
 func (w *Wipe) planReboot(ctx context.Context) (found []finding.Finding, err error) {
 	o := w.u.Options
 	o.Request.Reboot, o.Request.Nodes = true, w.node.Name
-	u := newUpgrade(w.u.ctx, o)
-	u.exclude, u.skipsChecks, u.partOf = w.u.exclude, w.u.skipsChecks, w.id
-	u.live.Follow(w.newest)
+	u := cluster.Open(w.u.Ctx, o)
+	u.Exclude, u.SkipsChecks, u.PartOf = w.u.Exclude, w.u.SkipsChecks, w.id
+	u.Live.Follow(w.newest)
 	if w.rebootPlan, err = u.Plan(ctx); err != nil {
 		return nil, err
 	}

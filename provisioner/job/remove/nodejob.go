@@ -1,4 +1,4 @@
-package cluster
+package remove
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/diskwipe"
 	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
@@ -24,7 +25,7 @@ type nodeJob struct {
 	id   string
 	live *live.Cluster
 	// u supplies the guards of the rollout loop.
-	u       *Upgrade
+	u       *cluster.Upgrade
 	node    inventory.Node
 	options rollout.Options // without Kubernetes until reach has run
 	// newest is nil unless a daemon follows the inventory.
@@ -48,26 +49,26 @@ func (j *nodeJob) reach(ctx context.Context) error {
 	if j.options.Kubernetes != nil {
 		return nil
 	}
-	if err := j.u.identify(ctx); err != nil || j.options.NoDrain {
+	if err := j.u.Identify(ctx); err != nil || j.options.NoDrain {
 		return err
 	}
-	return j.u.reachKubernetes(ctx, &j.options)
+	return j.u.ReachKubernetes(ctx, &j.options)
 }
 
 // roll lets the loop carry out a change.
 func (j *nodeJob) roll(ctx context.Context, change rollout.Change, members func(context.Context) ([]rollout.Member, error)) (rollout.Result, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(j.u.ctx, cancel)()
+	defer context.AfterFunc(j.u.Ctx, cancel)()
 	if err := j.reach(ctx); err != nil { // one of the locks is in the Kubernetes API
 		return rollout.Result{}, err
 	}
 	// A check may fail because of a hook that a killed job has left in force. The loop repeats a step that fails.
-	if err := j.u.EndRemovalHooks(ctx); err != nil && !errors.Is(err, rollout.ErrHook) {
+	if err := EndRemovalHooks(ctx, j.u); err != nil && !errors.Is(err, rollout.ErrHook) {
 		return rollout.Result{}, err
 	}
 	o := j.options
-	o.Change, o.RunID, o.Store, o.Members = change, j.id, removalStore{runStore{j.u}, j}, members
+	o.Change, o.RunID, o.Store, o.Members = change, j.id, newRemovalStore(j.u, j), members
 	o.Publish = func(e store.Event) { j.live.Publish(j.own(e)) }
 	run, found, err := o.Store.Run(ctx, o.Cluster)
 	if err != nil {
@@ -107,7 +108,7 @@ func (j *nodeJob) guardFindings(ctx context.Context) ([]finding.Finding, error) 
 			Hint: "--outside-window starts immediately",
 		})
 	}
-	if _, owes, err := (removalStore{runStore: runStore{j.u}}).Run(ctx, j.node.Cluster); err != nil || owes {
+	if _, owes, err := (newRemovalStore(j.u, nil)).Run(ctx, j.node.Cluster); err != nil || owes {
 		return found, err
 	}
 	for _, c := range j.options.Custom.Look(ctx, []string{j.node.Name}) {
@@ -152,7 +153,7 @@ func (j *nodeJob) permitStep(ctx context.Context, host string, identify observat
 		j.readDisks(ctx, m)
 	}
 	if m.System != observation.Silent {
-		j.u.readClaims(ctx, m)
+		j.u.ReadClaims(ctx, m)
 	}
 	permit, refusals := preflight.Check(m, action, consent)
 	if refusals != nil {

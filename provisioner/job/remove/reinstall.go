@@ -1,4 +1,4 @@
-package cluster
+package remove
 
 import (
 	"cmp"
@@ -11,7 +11,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
-	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 	"github.com/talos-provision/provision/provisioner/safety/hooks"
@@ -20,35 +20,36 @@ import (
 )
 
 // ReinstallGuards returns the value for install.Inventory.Guards. options returns the Options of a cluster.
-func ReinstallGuards(options func(cluster string) Options) guard.ReinstallSource {
+func ReinstallGuards(options func(cluster string) cluster.Options) guard.ReinstallSource {
 	var newest atomic.Pointer[inventory.Tree] // it stays in use while the inventory has errors
 	return func(ctx context.Context, q guard.ReinstallQuery) (guard.Reinstall, error) {
 		o := options(q.Cluster)
 		o.Request.Cluster, o.Tree = q.Cluster, cmp.Or(newest.Load(), o.Tree)
-		u := newUpgrade(ctx, o)
-		defer u.lost(nil) // it takes no Lease
+		u := cluster.Open(ctx, o)
+		defer u.Lost(nil) // it takes no Lease
 		if q.Reload {
-			u.live.Reload(ctx)
-			u.Tree, _ = u.live.NewestTree()
+			u.Live.Reload(ctx)
+			u.Tree, _ = u.Live.NewestTree()
 			newest.Store(u.Tree)
 		}
-		return u.reinstallGuards(q.Run)
+		return reinstallGuards(u, q.Run)
 	}
 }
 
-func (u *Upgrade) reinstallGuards(run string) (guard.Reinstall, error) {
-	u.software, u.noBMC = rollout.SoftwareRemoval, true
-	u.applyPolicy()
-	o, err := u.guards()
+func reinstallGuards(u *cluster.Upgrade, run string) (guard.Reinstall, error) {
+	u.Software, u.NoBMC = rollout.SoftwareRemoval, true
+	u.ApplyPolicy()
+	o, err := u.Guards()
 	if err != nil {
 		return guard.Reinstall{}, err
 	}
 	if set, configured := o.Custom.(*hooks.Set); configured {
-		set.Kubernetes = u.findKubernetes
+		set.Kubernetes = u.FindKubernetes
 	}
 	g := guard.Reinstall{
-		Windows: o.Windows, Timeouts: o.Timeouts, Custom: o.Custom, Hooks: owedHooks{removalStore{runStore: runStore{u}}, run}, Connect: u.connectForDrains,
-		NoWorkloadWait: o.NoWorkloadWait, ReadClaims: u.readClaims,
+		Windows: o.Windows, Timeouts: o.Timeouts, Custom: o.Custom, Hooks: owedHooks{newRemovalStore(u, nil), run},
+		Connect:        func(ctx context.Context, bare bool) (guard.Cluster, error) { return connectForDrains(ctx, u, bare) },
+		NoWorkloadWait: o.NoWorkloadWait, ReadClaims: u.ReadClaims,
 		Granted: slices.DeleteFunc(o.Granted, func(r approval.Risk) bool { return r != approval.EvictBarePods }),
 	}
 	if g.MaxUnavailable, err = lifecycle.ParseShare(cmp.Or(u.Request.MaxUnavailable, u.Config.MaxUnavailable, "1")); err != nil {
@@ -57,34 +58,23 @@ func (u *Upgrade) reinstallGuards(run string) (guard.Reinstall, error) {
 	return g, nil
 }
 
-// findKubernetes is connect for a cluster that was not observed. It looks for the control planes only if none is at its ip.
-func (u *Upgrade) findKubernetes(ctx context.Context) (*kubernetes.Cluster, error) {
-	if cluster, err := u.connect(ctx); err == nil {
-		return cluster, nil
-	}
-	if err := u.identify(ctx); err != nil {
-		return nil, err
-	}
-	return u.connect(ctx)
-}
-
 // connectForDrains leaves it to the survey to report an API that cannot be reached.
-func (u *Upgrade) connectForDrains(ctx context.Context, bare bool) (guard.Cluster, error) {
-	if u.live.Clients.Kubernetes != nil {
-		return drainable{u.live.Clients.Kubernetes, u}, nil
+func connectForDrains(ctx context.Context, u *cluster.Upgrade, bare bool) (guard.Cluster, error) {
+	if u.Live.Clients.Kubernetes != nil {
+		return drainable{u.Live.Clients.Kubernetes, u}, nil
 	}
-	cluster, err := u.findKubernetes(ctx)
+	cluster, err := u.FindKubernetes(ctx)
 	if err != nil {
 		return drainable{rollout.NoKubernetes(err), u}, ctx.Err()
 	}
 	u.Request.EvictBarePods = bare
-	return drainable{u.upgrader(cluster), u}, nil
+	return drainable{u.Upgrader(cluster), u}, nil
 }
 
 // drainable implements guard.Cluster.
 type drainable struct {
 	rollout.Kubernetes
-	u *Upgrade
+	u *cluster.Upgrade
 }
 
 // Survey finds what a removal finds in the cluster, without the checks for a node that does not come back.
@@ -93,7 +83,7 @@ func (d drainable) Survey(ctx context.Context, machines ...*observation.Machine)
 	for _, m := range machines {
 		situations = append(situations, &situation{Machine: m})
 	}
-	if err := d.u.lookAtCluster(ctx, d.Kubernetes, situations...); err != nil {
+	if err := lookAtCluster(ctx, d.u, d.Kubernetes, situations...); err != nil {
 		return nil, err
 	}
 	standings := make([]guard.Standing, len(machines))
@@ -103,7 +93,7 @@ func (d drainable) Survey(ctx context.Context, machines ...*observation.Machine)
 		} else if s.object != nil || s.kubernetesErr == nil {
 			continue
 		}
-		found := (&Removal{nodeJob: nodeJob{live: d.u.live, u: d.u, node: s.Node}}).clusterFindings(*s)
+		found := (&Removal{nodeJob: nodeJob{live: d.u.Live, u: d.u, node: s.Node}}).clusterFindings(*s)
 		standings[i].Findings = slices.DeleteFunc(found, func(f finding.Finding) bool {
 			return !slices.Contains([]finding.Code{CodeUnfinished, finding.CodeKubernetesAPI, finding.CodeBudget}, f.Code)
 		})
@@ -128,7 +118,7 @@ func (h owedHooks) Note(ctx context.Context, hook guard.Hook, owed bool) error {
 		return err
 	}
 	if !found {
-		run = rollout.Run{Cluster: h.u.Request.Cluster, Software: h.u.software, Started: time.Now()}
+		run = rollout.Run{Cluster: h.u.Request.Cluster, Software: h.u.Software, Started: time.Now()}
 	}
 	run.ID, run.Begun = h.run, guard.Noted(run.Begun, hook, owed)
 	return h.SaveRun(ctx, run)

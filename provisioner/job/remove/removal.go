@@ -1,4 +1,4 @@
-package cluster
+package remove
 
 import (
 	"cmp"
@@ -17,6 +17,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
@@ -76,12 +77,12 @@ func (p RemovalPlan) Digest() string {
 }
 
 // NewRemoval reads the request. by names the person who asks. The request in the options is ignored.
-func NewRemoval(ctx context.Context, o Options, request api.RemovalRequest, by string) (*Removal, error) {
+func NewRemoval(ctx context.Context, o cluster.Options, request api.RemovalRequest, by string) (*Removal, error) {
 	o.Request = api.UpgradeRequest{Cluster: request.Cluster, EvictBarePods: request.EvictBarePods, DrainTimeout: request.DrainTimeout, OutsideWindow: request.OutsideWindow}
 	o.Request.AcceptDegradedStorage = request.AcceptDegradedStorage
 	o.Request.NoSnapshot = request.NoSnapshot
-	u := newUpgrade(ctx, o)
-	r := &Removal{RemovalRequest: request, by: by, nodeJob: nodeJob{id: lifecycle.NewRunID(time.Now()), live: u.live, u: u, state: lifecycle.Drained}}
+	u := cluster.Open(ctx, o)
+	r := &Removal{RemovalRequest: request, by: by, nodeJob: nodeJob{id: lifecycle.NewRunID(time.Now()), live: u.Live, u: u, state: lifecycle.Drained}}
 	if err := checkDataDisks(request); err != nil {
 		return nil, err
 	}
@@ -101,9 +102,9 @@ func NewRemoval(ctx context.Context, o Options, request api.RemovalRequest, by s
 	if err != nil {
 		return nil, api.Invalid(err, "")
 	}
-	r.u.software, r.again = rollout.SoftwareRemoval, api.RemovalCommand(r.RemovalRequest)
-	r.u.applyPolicy()
-	r.options, err = r.u.guards()
+	r.u.Software, r.again = rollout.SoftwareRemoval, api.RemovalCommand(r.RemovalRequest)
+	r.u.ApplyPolicy()
+	r.options, err = r.u.Guards()
 	return r, err
 }
 
@@ -202,12 +203,12 @@ func (r *Removal) look(ctx context.Context) (s situation, err error) {
 	}
 	// A machine that another kind of removal has silenced will not come back in maintenance mode.
 	s.begun = s.Known.Hold != nil && s.Known.Hold.Removed && (s.Known.Hold.ToMaintenance || !r.ToMaintenance)
-	if err := r.u.lookAtCluster(ctx, r.options.Kubernetes, &s); err != nil {
+	if err := lookAtCluster(ctx, r.u, r.options.Kubernetes, &s); err != nil {
 		return s, err
 	}
 	r.lookAtVIPs(ctx, &s)
 	if s.kubernetesErr == nil { // otherwise the plan is refused for that
-		r.u.readClaims(ctx, s.Machine)
+		r.u.ReadClaims(ctx, s.Machine)
 	}
 	s.next, s.disks = r.lookAtNextBoot(ctx, s), r.lookAtDataDisks(ctx, s.Machine)
 	if r.WipeDataDisks == "" {
@@ -252,15 +253,15 @@ func (r *Removal) lossesOf(m *observation.Machine, disks preflight.DataWipe) []a
 }
 
 // lookAtCluster adds to each situation what the state and Kubernetes say.
-func (u *Upgrade) lookAtCluster(ctx context.Context, api rollout.Kubernetes, situations ...*situation) error {
-	run, found, err := runStore{u}.Run(ctx, u.Request.Cluster)
+func lookAtCluster(ctx context.Context, u *cluster.Upgrade, api rollout.Kubernetes, situations ...*situation) error {
+	run, found, err := u.Runs().Run(ctx, u.Request.Cluster)
 	if err != nil {
 		return err
 	}
 	var turns []rollout.Record
 	isUnfinished := found && run.Finished.IsZero()
 	if isUnfinished {
-		if turns, err = (runStore{u}).Records(ctx, u.Request.Cluster, run.ID); err != nil {
+		if turns, err = (u.Runs()).Records(ctx, u.Request.Cluster, run.ID); err != nil {
 			return err
 		}
 	}

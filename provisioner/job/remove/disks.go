@@ -1,4 +1,4 @@
-package cluster
+package remove
 
 import (
 	"context"
@@ -170,4 +170,18 @@ func (r *Removal) orderReset(ctx context.Context, s situation, plain func(prefli
 		return err
 	}
 	return nil
+}
+
+// strandedNotes names the claims that a removal does not destroy, and that no pod can use afterwards.
+func (r *Removal) strandedNotes(s situation) []finding.Finding {
+	names := preflight.ListStranded(s.Machine, r.action(), r.consent(s, s.disks.all))
+	if len(names) == 0 {
+		return nil
+	}
+
+	return []finding.Finding{{
+		Code: finding.CodeDowntime, Blocks: finding.ScopeNote, Node: r.node.Name,
+		Text: "the only copy of these claims stays on its disks, so their pods stay Pending: " + strings.Join(names, ", "),
+		Hint: "bring the machine back under the same name, or delete the claims and restore their data",
+	}}
 }

@@ -1,4 +1,4 @@
-package cluster
+package remove
 
 import (
 	"cmp"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/fault"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
@@ -142,4 +143,17 @@ func (r *Removal) storageFindings(ctx context.Context, s situation) []finding.Fi
 
 	// A removal that has cordoned the node may have caused the faults.
 	return guard.StorageFindings(storage.Judge(ctx, now, accepted, []string{s.object.Name}), s.object.Ours)
+}
+
+// snapshotFindings is checkSnapshotStorage for the removal of a living node.
+func (r *Removal) snapshotFindings(ctx context.Context, s situation) []finding.Finding {
+	switch {
+	case r.options.Snapshots == nil || s.Running.Role != rollout.ControlPlane && s.Etcd.Member != observation.Yes:
+		return nil
+	case r.NoSnapshot:
+		return []finding.Finding{finding.Find(finding.CodeNoSnapshot, r.node.Name, "accepted risk (--no-snapshot): it is removed without an etcd snapshot")}
+	}
+	waived := r.RemovalRequest
+	waived.NoSnapshot = true
+	return r.u.StorageFindings(ctx, r.options, api.RemovalCommand(waived))
 }

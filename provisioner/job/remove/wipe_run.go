@@ -1,4 +1,4 @@
-package cluster
+package remove
 
 import (
 	"cmp"
@@ -29,8 +29,8 @@ func (w *Wipe) Run(ctx context.Context) error {
 		}
 	}
 	change := &wipeChange{w: w}
-	result, err := w.roll(ctx, change, w.u.listMembers)
-	switch cause := context.Cause(w.u.ctx); {
+	result, err := w.roll(ctx, change, w.u.ListMembers)
+	switch cause := context.Cause(w.u.Ctx); {
 	case err != nil && cause != nil && !errors.Is(cause, context.Canceled):
 		return fmt.Errorf("%s: %w", w.node.Name, cause)
 	case errors.Is(err, rollout.ErrFailed):
@@ -66,10 +66,10 @@ func (w *Wipe) wipe(ctx context.Context) error {
 func (w *Wipe) runReboot(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(w.reboot.ctx, cancel)()
+	defer context.AfterFunc(w.reboot.Ctx, cancel)()
 	consent := w.consent
 	_, consent.Data = consent.Data.Split(w.machine)
-	w.reboot.orderReboot = func() error { // it takes several calls, each with its own timeout
+	w.reboot.OrderReboot = func() error { // it takes several calls, each with its own timeout
 		permit, err := w.permitStep(ctx, w.machine.Host, nil, preflight.WipeData, consent)
 		if err != nil {
 			return err

@@ -1,4 +1,4 @@
-package cluster
+package remove
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/unmanaged"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/record"
@@ -26,37 +27,37 @@ type unlistedNode struct {
 
 // useStandIn gives the removal a handle on the cluster that has a node for the deleted file.
 func (r *Removal) useStandIn(ctx context.Context) error {
-	defer r.u.lost(nil)
-	standIn, err := r.u.standIn(ctx, r.RemovalRequest)
+	defer r.u.Lost(nil)
+	standIn, err := standIn(ctx, r.u, r.RemovalRequest)
 	if err != nil {
 		return err
 	}
-	r.u = newUpgrade(ctx, r.u.withStandIn(standIn.Node, r.live.Nodes()[0]))
-	r.node, r.unlisted, r.live = standIn.Node, standIn.machine, r.u.live
+	r.u = cluster.Open(ctx, r.u.WithStandIn(standIn.Node, r.live.Nodes()[0]))
+	r.node, r.unlisted, r.live = standIn.Node, standIn.machine, r.u.Live
 	return nil
 }
 
 // standIn returns a node for a member whose file was deleted, so that its removal passes the same guards. The node has no
 // BMC, because only the file knew its credentials and its certificate. That of a moved file has one.
-func (u *Upgrade) standIn(ctx context.Context, r api.RemovalRequest) (unlistedNode, error) {
+func standIn(ctx context.Context, u *cluster.Upgrade, r api.RemovalRequest) (unlistedNode, error) {
 	_, unknown := u.Tree.Select(inventory.Selection{Cluster: r.Cluster, Nodes: []string{r.Node}}) // it suggests similar names
 	unknown = api.Invalid(cmp.Or(unknown, fmt.Errorf("the inventory has no node %s in cluster %s", r.Node, r.Cluster)), "")
-	siblings := u.live.Nodes()
-	if len(siblings) == 0 || u.live.CheckAccess(siblings[0]) != nil {
+	siblings := u.Live.Nodes()
+	if len(siblings) == 0 || u.Live.CheckAccess(siblings[0]) != nil {
 		return unlistedNode{}, unknown
 	}
-	u.noBMC = true
-	if err := u.identify(ctx); err != nil {
+	u.NoBMC = true
+	if err := u.Identify(ctx); err != nil {
 		return unlistedNode{}, err
 	}
-	members, err := u.findUnmanaged(ctx)
+	members, err := u.FindUnmanaged(ctx)
 	if err != nil {
 		return unlistedNode{}, err
 	}
 	i := slices.IndexFunc(members, func(m unmanaged.Member) bool { return m.Name == r.Node })
 	switch {
 	case i < 0:
-		return u.interruptedStandIn(r, unknown)
+		return interruptedStandIn(u, r, unknown)
 	case r.ToMaintenance:
 		return unlistedNode{}, api.Invalid(errors.New(r.Node+" has no file in "+r.Cluster+", so it could not be installed there again"), "restore its file, or omit --to-maintenance")
 	case !members[i].Removable:
@@ -65,7 +66,7 @@ func (u *Upgrade) standIn(ctx context.Context, r api.RemovalRequest) (unlistedNo
 		return movedStandIn(r, members[i].Address, *members[i].MovedFile), nil
 	}
 	m := members[i]
-	return unlistedNode{nodeWith(r, m.Address, completeFacts(m, u.live.Talos(siblings[0]).Inspect(ctx, m.Address))), m.Machine}, nil
+	return unlistedNode{nodeWith(r, m.Address, completeFacts(m, u.Live.Talos(siblings[0]).Inspect(ctx, m.Address))), m.Machine}, nil
 }
 
 // movedStandIn has the machine of a moved file, and nothing of its new cluster. Since it lacks install: true, the removal
@@ -94,7 +95,7 @@ func completeFacts(m unmanaged.Member, seen talos.Running) identity.Facts {
 }
 
 // interruptedStandIn is for a removal that has left nothing of the node in the cluster, and has not recorded that yet (I8).
-func (u *Upgrade) interruptedStandIn(r api.RemovalRequest, unknown error) (unlistedNode, error) {
+func interruptedStandIn(u *cluster.Upgrade, r api.RemovalRequest, unknown error) (unlistedNode, error) {
 	known, err := machines.Load(u.State)
 	if err != nil {
 		return unlistedNode{}, err
@@ -107,7 +108,7 @@ func (u *Upgrade) interruptedStandIn(r api.RemovalRequest, unknown error) (unlis
 			return movedStandIn(r, cmp.Or(m.Address, m.IP), u.Tree.Nodes[i]), nil
 		}
 	}
-	stored, err := u.live.Registry().Find(r.Cluster)
+	stored, err := u.Live.Registry().Find(r.Cluster)
 	if err != nil {
 		return unlistedNode{}, err
 	}
@@ -125,19 +126,6 @@ func nodeWith(r api.RemovalRequest, address string, f identity.Facts) inventory.
 		n.NodeID = f.NodeID
 	}
 	return n
-}
-
-// withStandIn returns the options of an inventory that has the node, with the credentials of a sibling.
-func (o Options) withStandIn(standIn, sibling inventory.Node) Options {
-	access := o.Access
-	o.standIns = []inventory.Node{standIn}
-	o.Access = func(n inventory.Node) (*talos.Access, error) {
-		if n.ID() == standIn.ID() {
-			n = sibling
-		}
-		return access(n)
-	}
-	return o
 }
 
 // forgetUnlisted ends what the state has of the node's machines that no file names: its former boards, and that of a stand-in.

@@ -1,4 +1,4 @@
-package cluster
+package remove
 
 import (
 	"context"
@@ -34,7 +34,7 @@ func (s situation) vipStep() string {
 
 // moveVIP only warns if the VIP stays, because a control plane with a broken kubelet must be removable too.
 func (r *Removal) moveVIP(ctx context.Context, s situation) error {
-	err := r.u.moveVIP(ctx, r.live.Talos(r.node), s.Host)
+	err := r.u.MoveVIP(ctx, r.live.Talos(r.node), s.Host)
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
