@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"errors"
 	"io"
 	"slices"
 	"strings"
@@ -48,11 +47,13 @@ func (a *app) placeAdvice(c *cobra.Command) {
 	if printsHelp || pathBelow(c) == "serve" { // the daemon's log is read elsewhere
 		return
 	}
-	reader := a.flags
-	reader.identity = findIdentityFlag(c)
-	if len(reader.location()) == 0 && !reader.sudo && reader.identity == "" {
+	identity := findIdentityFlag(c)
+	if len(a.flags.location()) == 0 && !a.flags.sudo && identity == "" {
 		return
 	}
+	a.flags.takesValue = listValueFlags(c.Root())
+	reader := a.flags
+	reader.identity = identity
 	place := func(text string) string { return advice.EditInline(text, reader.placeCommand) }
 	a.placedErrOut.place.Store(&place)
 	isTable := reader.output == "table" || reader.output == "wide"
@@ -73,7 +74,7 @@ func findIdentityFlag(c *cobra.Command) string {
 func (f flags) placeCommand(line string) string {
 	words := strings.Fields(line)
 	r := ruleOf(strings.Join(words[1:], " "))
-	if isOnlyNamed(words[1:], r) || line == "provision serve" { // the daemon has settings of its own
+	if f.isOnlyNamed(words[1:], r) || line == "provision serve" { // the daemon has settings of its own
 		return line
 	}
 	for flag := range slices.Chunk(f.location(), 2) {
@@ -116,13 +117,44 @@ func (f flags) placeStored(line string) string {
 }
 
 // isOnlyNamed reports whether a sentence mentions a command or one of its flags, without the values that it needs.
-func isOnlyNamed(args []string, r rule) bool {
+func (f flags) isOnlyNamed(args []string, r rule) bool {
 	if slices.Contains(args, "--cluster") {
 		return false
 	}
-	_, err := Parse(args)
-	_, lacksValue := errors.AsType[*pflag.ValueRequiredError](err)
-	return lacksValue || r.argument == aNode || r.argument == someNodes
+	return f.takesValue.endsWithout(args) || r.argument == aNode || r.argument == someNodes
+}
+
+// valueFlags says whether a flag needs a value, by the path of its command and its name, such as "upgrade --to".
+type valueFlags map[string]bool
+
+// listValueFlags returns the flags of all commands.
+func listValueFlags(root *cobra.Command) valueFlags {
+	all := valueFlags{}
+
+	eachCommand(root, func(c *cobra.Command) {
+		note := func(f *pflag.Flag) {
+			all[pathBelow(c)+" --"+f.Name] = f.NoOptDefVal == ""
+			if f.Shorthand != "" {
+				all[pathBelow(c)+" -"+f.Shorthand] = f.NoOptDefVal == ""
+			}
+		}
+
+		c.InheritedFlags().VisitAll(note)
+		c.LocalFlags().VisitAll(note)
+	})
+
+	return all
+}
+
+// endsWithout reports whether a command line ends with a flag that lacks its value.
+func (v valueFlags) endsWithout(args []string) bool {
+	for pathEnd := len(args) - 1; pathEnd >= 0; pathEnd-- {
+		if needsValue, isFlag := v[strings.Join(args[:pathEnd], " ")+" "+args[len(args)-1]]; isFlag {
+			return needsValue
+		}
+	}
+
+	return false
 }
 
 // addSudo is for the commands that may open the ports of the boot services.

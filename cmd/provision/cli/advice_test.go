@@ -18,6 +18,7 @@ import (
 func TestI24APrintedCommandGetsWhatItsReaderHasNeeded(t *testing.T) {
 	t.Parallel()
 	reader := flags{config: "my site.yaml", server: "https://prov-1:9090", identity: "key.txt", sudo: true}
+	reader.takesValue = listValueFlags(rootCommand(&app{}))
 	for line, want := range map[string]string{
 		"provision resume --cluster prod":             "sudo provision resume --cluster prod --config 'my site.yaml' --server https://prov-1:9090",
 		"provision inventory validate":                "provision inventory validate --config 'my site.yaml'",

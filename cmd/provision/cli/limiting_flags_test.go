@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 )
@@ -20,7 +21,7 @@ func TestI16AProposedCommandKeepsTheLimitsAndNoPermission(t *testing.T) {
 		if err != nil || c.ParseFlags(args) != nil || refuseIdle(c) != nil {
 			t.Fatalf("the program does not accept %q", line)
 		}
-		if command == "install" && a.flags != limits || a.flags.nodes != limits.nodes || a.flags.state != limits.state {
+		if command == "install" && !reflect.DeepEqual(a.flags, limits) || a.flags.nodes != limits.nodes || a.flags.state != limits.state {
 			t.Errorf("%q means %+v", line, a.flags)
 		}
 	}

@@ -145,6 +145,8 @@ type flags struct {
 	sudo bool
 	// identity is the value of --identity, for printed commands.
 	identity string
+	// takesValue is nil unless printed commands need some of these flags.
+	takesValue valueFlags
 }
 
 // Main runs the command line of this process, and returns its exit status. The first SIGINT or SIGTERM ends the

@@ -108,7 +108,7 @@ func (j *nodeJob) guardFindings(ctx context.Context) ([]finding.Finding, error) 
 			Hint: "--outside-window starts immediately",
 		})
 	}
-	if _, owes, err := (newRemovalStore(j.u, nil)).Run(ctx, j.node.Cluster); err != nil || owes {
+	if _, owes, err := newRemovalStore(j.u, nil).Run(ctx, j.node.Cluster); err != nil || owes {
 		return found, err
 	}
 	for _, c := range j.options.Custom.Look(ctx, []string{j.node.Name}) {
