@@ -47,7 +47,7 @@ func TestTheBMCPageQuotesRealErrors(t *testing.T) {
 	t.Parallel()
 	_, section, _ := strings.Cut(readText(t, bmcPage), "## Troubleshooting")
 	section, _, _ = strings.Cut(section, "\n## ")
-	sources := readText(t, "../../bmc/*.go", "../../cmd/provision/cli/bmc*.go")
+	sources := readText(t, "../../bmc/*.go", "../../cmd/provision/cli/machinecmd/bmc*.go")
 	quoted := regexp.MustCompile("(?m)^\\| `([^`…]+)` \\|").FindAllStringSubmatch(section, -1)
 	if len(quoted) < 3 {
 		t.Errorf("only %d errors are explained", len(quoted))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/cmd/provision/cli"
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/provisioner/job/outofband"
 )
@@ -178,7 +179,7 @@ func TestBMCInterruptedWhileAsking(t *testing.T) {
 	defer func() { _ = out.Close() }()
 	ctx, cancel := context.WithCancel(t.Context())
 	errOut := &watcher{see: "Type yes:", then: cancel}
-	caller := cli.Caller{In: in, Out: io.Discard, ErrOut: errOut, Terminal: true}
+	caller := session.Caller{In: in, Out: io.Discard, ErrOut: errOut, Terminal: true}
 	if status := cli.Run(ctx, onFleet(f, "", "power", "cycle"), caller); status != exitInterrupted {
 		t.Errorf("status %d: %s", status, errOut.text.String())
 	}
@@ -194,7 +195,7 @@ func TestBMCInterruptedAtWork(t *testing.T) {
 	defer cancel()
 	f.Machines()[0].BMC().Inject(redfishtest.Fault{Method: "POST", Path: "/redfish/v1/Systems/1/Actions/*", Action: redfishtest.Call(func(*redfishtest.Service) { cancel() })})
 	var errOut bytes.Buffer
-	caller := cli.Caller{In: strings.NewReader(""), Out: io.Discard, ErrOut: &errOut}
+	caller := session.Caller{In: strings.NewReader(""), Out: io.Discard, ErrOut: &errOut}
 	if status := cli.Run(ctx, onFleet(f, "node-01", "power", "on", "--yes"), caller); status != exitInterrupted || !strings.Contains(errOut.String(), "interrupted") {
 		t.Errorf("status %d: %s", status, errOut.String())
 	}

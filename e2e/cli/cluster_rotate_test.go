@@ -21,6 +21,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/cmd/provision/cli"
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/support/clitest"
@@ -318,7 +319,7 @@ func TestARotationThatIsInterruptedBetweenItsPassesSaysHowToGoOn(t *testing.T) {
 	defer cancel()
 	errOut := &watcher{see: "pass 1 of 3 (accept) of the rotation", then: cancel}
 	args := []string{"cluster", "rotate", "prod", "--secrets", "talos-ca", "--yes", "--single-node", "--config", s.ConfigFile()}
-	status := cli.Run(ctx, args, cli.Caller{Out: io.Discard, ErrOut: errOut})
+	status := cli.Run(ctx, args, session.Caller{Out: io.Discard, ErrOut: errOut})
 	s.wantPass(rotation.Accept)
 	_, said, _ := strings.Cut(errOut.text.String(), "provision: ")
 	result{status: status, err: said}.says(t, exitInterrupted, rotatedBundle, "`provision cluster rotate prod --single-node`")

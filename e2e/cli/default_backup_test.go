@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/cmd/provision/cli"
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/internal/undertest"
 	"github.com/talos-provision/provision/e2e/needs"
@@ -164,7 +165,7 @@ func TestI9TheKeyOfTheSnapshotsOnlyGoesIntoAPipe(t *testing.T) {
 	terminal, person := undertest.OpenAgreeingTerminal(t)
 	defer func() { _, _ = terminal.Close(), person.Close() }()
 
-	if status := cli.Run(t.Context(), args, cli.Caller{Out: terminal, ErrOut: io.Discard}); status != exitUsage {
+	if status := cli.Run(t.Context(), args, session.Caller{Out: terminal, ErrOut: io.Discard}); status != exitUsage {
 		t.Errorf("on a terminal, the status is %d", status)
 	}
 

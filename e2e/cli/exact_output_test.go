@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/talos-provision/provision/cmd/provision/cli"
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/provisioner/state/store"
@@ -40,7 +41,7 @@ func checkLostOutput(t *testing.T, args ...string) bool {
 
 	var out fullDisk
 	var errOut strings.Builder
-	status := cli.Run(ctx, args, cli.Caller{In: strings.NewReader(""), Out: &out, ErrOut: &errOut})
+	status := cli.Run(ctx, args, session.Caller{In: strings.NewReader(""), Out: &out, ErrOut: &errOut})
 
 	hasFailed := status != exitDone && ctx.Err() == nil && strings.Count(errOut.String(), syscall.ENOSPC.Error()) == 1
 	if out.wasWritten.Load() && !hasFailed {

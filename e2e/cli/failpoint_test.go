@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/talos-provision/provision/cmd/provision/cli"
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
@@ -47,7 +48,7 @@ func setFailpoint(path string) {
 			_ = syscall.Kill(os.Getpid(), at.Signal)
 		default:
 			go func() {
-				cli.Run(context.Background(), at.Stop, cli.Caller{In: strings.NewReader(""), Out: io.Discard, ErrOut: io.Discard})
+				cli.Run(context.Background(), at.Stop, session.Caller{In: strings.NewReader(""), Out: io.Discard, ErrOut: io.Discard})
 				_ = os.WriteFile(path+".stopped", nil, 0o600)
 			}()
 		}

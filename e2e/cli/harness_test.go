@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/cmd/provision/cli"
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/loopback"
@@ -85,7 +86,7 @@ func provisionAt(t *testing.T, in io.Reader, terminal bool, args ...string) resu
 	t.Helper()
 	defer watchForks(t)()
 	var out, errOut bytes.Buffer
-	status := cli.Run(context.WithoutCancel(t.Context()), args, cli.Caller{In: in, Out: &out, ErrOut: &errOut, Terminal: terminal}) // cleanups run commands too
+	status := cli.Run(context.WithoutCancel(t.Context()), args, session.Caller{In: in, Out: &out, ErrOut: &errOut, Terminal: terminal}) // cleanups run commands too
 	if t.Failed() || testing.Verbose() {
 		t.Logf("provision %s: status %d\n%s%s", strings.Join(args, " "), status, out.String(), errOut.String())
 	}

@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/cmd/provision/cli"
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/provisioner/api"
@@ -258,7 +259,7 @@ func TestACommandThatDetachesFromASilentDaemonDoesNotPromiseThatItsJobContinues(
 	ended := make(chan int, 1)
 	go func() {
 		args := []string{"reboot", "--cluster", "prod", "--node", "node-04", "--no-drain", "--yes", "-o", "json", "--config", s.ConfigFile()}
-		ended <- cli.Run(ctx, args, cli.Caller{Out: &out, ErrOut: &errOut})
+		ended <- cli.Run(ctx, args, session.Caller{Out: &out, ErrOut: &errOut})
 	}()
 	s.daemon.until("the hook", s.hookWaits)
 	s.daemon.until("the command to follow its job", func() bool { return out.String() != "" })

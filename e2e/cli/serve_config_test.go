@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/talos-provision/provision/cmd/provision/cli"
+	"github.com/talos-provision/provision/cmd/provision/cli/servicecmd"
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/support/clitest"
@@ -106,7 +106,7 @@ func TestI9ServeConfigPrintsNoLoginAndNamesWhatARemoteNeeds(t *testing.T) {
 		}
 		r = provision(t, append(args, tt.remedy...)...)
 		r.says(t, exitDone)
-		if _, err := cli.NewGitSource(printedConfig(t, r).Serve.Git, t.TempDir(), source.Options{}); err != nil {
+		if _, err := servicecmd.NewGitSource(printedConfig(t, r).Serve.Git, t.TempDir(), source.Options{}); err != nil {
 			t.Errorf("%s with %q: %v", tt.remote, tt.remedy, err)
 		}
 	}

@@ -11,14 +11,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/support/userdocs"
 )
 
 func TestI24APrintedCommandGetsWhatItsReaderHasNeeded(t *testing.T) {
 	t.Parallel()
-	reader := flags{config: "my site.yaml", server: "https://prov-1:9090", identity: "key.txt", sudo: true}
-	reader.takesValue = listValueFlags(rootCommand(&app{}))
+	reader := session.Flags{Config: "my site.yaml", Server: "https://prov-1:9090", Identity: "key.txt", Sudo: true}
+	reader.TakesValue = session.ListValueFlags(rootCommand(&session.App{}))
 	for line, want := range map[string]string{
 		"provision resume --cluster prod":             "sudo provision resume --cluster prod --config 'my site.yaml' --server https://prov-1:9090",
 		"provision inventory validate":                "provision inventory validate --config 'my site.yaml'",
@@ -27,17 +28,9 @@ func TestI24APrintedCommandGetsWhatItsReaderHasNeeded(t *testing.T) {
 		"provision install --reinstall":               "provision install --reinstall",
 		"provision remove":                            "provision remove",
 	} {
-		if got := reader.placeCommand(line); got != want {
+		if got := reader.PlaceCommand(line); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
-	}
-}
-
-func TestI9APrintedCommandRepeatsNoLogin(t *testing.T) {
-	t.Parallel()
-	const line = "provision status --cluster prod"
-	if got := (flags{state: "etcd://root:calvin@192.0.2.1:2379"}).placeCommand(line); got != line {
-		t.Errorf("got %s", got)
 	}
 }
 

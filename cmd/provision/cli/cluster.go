@@ -1,48 +1,49 @@
 package cli
 
 import (
-	"context"
-
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/clustercmd"
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
+	"github.com/talos-provision/provision/cmd/provision/cli/startcmd"
+	"github.com/talos-provision/provision/cmd/provision/cli/statuscmd"
 	"github.com/talos-provision/provision/internal/wording"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/status/health"
 )
 
-func clusterCommand(a *app) *cobra.Command {
-	return group(&cobra.Command{
+func clusterCommand(a *session.App) *cobra.Command {
+	return session.Group(&cobra.Command{
 		Use:   "cluster",
 		Short: "Generate a cluster's configs, get its kubeconfig, check its health",
 		Long: `Nodes are installed with machine configs. init generates them, or you can bring
 your own. adopt imports them from a running cluster.
 See ` + wording.ManualURL("reference/installation.md"),
 		Example: `  provision cluster init k8s-prod`,
-	}, clusterInitCommand(a), clusterAdoptCommand(a), clusterBootstrapCommand(a), clusterKubeconfigCommand(a), clusterHealthCommand(a), clusterDefragCommand(a), clusterBackupCommand(a), clusterRestoreCommand(a),
-		clusterRotateCommand(a))
+	},
+		startcmd.ClusterInitCommand(a),
+		startcmd.ClusterAdoptCommand(a),
+		clustercmd.BootstrapCommand(a),
+		clustercmd.KubeconfigCommand(a),
+		statuscmd.ClusterHealthCommand(a),
+		clustercmd.DefragCommand(a),
+		clustercmd.BackupCommand(a),
+		clustercmd.RestoreCommand(a),
+		clustercmd.RotateCommand(a),
+	)
 }
 
-// openCluster reads the inventory, and the talosconfig that it names for the cluster.
-func (a *app) openCluster(ctx context.Context) (*health.Cluster, error) {
-	if err := a.needCluster(ctx); err != nil {
-		return nil, err
-	}
-	c, err := a.loadConfig()
-	if err != nil {
-		return nil, err
-	}
-	tree, err := a.loadInventory(c)
-	if err != nil {
-		return nil, err
-	}
-	nodes, err := a.chosen(tree)
-	if err != nil {
-		return nil, err
-	}
-	r, err := health.Open(a.flags.cluster, nodes, machineconfig.Source{Inventory: c.Inventory})
-	if err != nil {
-		return nil, err // like every error without a status, it ends the command as one of configuration
-	}
-	r.SetPeers(tree.Nodes)
-	return r, nil
+func configCommand(a *session.App) *cobra.Command {
+	return session.Group(&cobra.Command{
+		Use:   "config",
+		Short: "Compare the machine configs of running nodes with the inventory, and change them",
+		Long: `A node's machine config is generated from the inventory, the cluster's secrets and your
+patches. diff shows the drift of running nodes, apply fixes it,
+and render writes the config for talosctl.
+See ` + wording.ManualURL("configs.md"),
+		Example: `  provision config diff --cluster k8s-prod`,
+	},
+		clustercmd.ConfigDiffCommand(a),
+		clustercmd.ConfigApplyCommand(a),
+		clustercmd.ConfigRenderCommand(a),
+		startcmd.ConfigMigrateCommand(a),
+	)
 }

@@ -12,7 +12,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 )
 
 // completed returns what a shell gets for a command line whose last word is incomplete.
@@ -21,7 +23,7 @@ func completed(t *testing.T, args ...string) (words []string, directive cobra.Sh
 	r := provision(t, append([]string{cobra.ShellCompNoDescRequestCmd}, args...)...)
 	lines := strings.Split(strings.TrimSpace(r.out), "\n")
 	number, err := strconv.Atoi(strings.TrimPrefix(lines[len(lines)-1], ":"))
-	if err != nil || r.status != exitDone {
+	if err != nil || r.status != session.ExitDone {
 		t.Fatalf("%v: status %d, %s%s", args, r.status, r.out, r.err)
 	}
 	if told, _, _ := strings.Cut(r.err, "Completion ended with directive"); told != "" {
@@ -44,7 +46,7 @@ func completionInventory(t *testing.T) string {
 		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		writeFile(t, file, text)
+		clitest.WriteFile(t, file, text)
 	}
 	return dir
 }
@@ -126,7 +128,7 @@ func TestTabCompletesFromTheInventory(t *testing.T) {
 func TestTabCompletesFromTheInventoryOfTheConfiguration(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "site.yaml")
-	writeFile(t, file, fmt.Sprintf("inventory: %s\n", completionInventory(t)))
+	clitest.WriteFile(t, file, fmt.Sprintf("inventory: %s\n", completionInventory(t)))
 	if words, _ := completed(t, "--config", file, "hold", "db"); !slices.Equal(words, []string{"db-01"}) {
 		t.Errorf("words %q, want db-01", words)
 	}
@@ -136,10 +138,10 @@ func TestTabCompletesFromTheInventoryOfTheConfiguration(t *testing.T) {
 func TestTabIsQuietWhereTheInventoryIsBroken(t *testing.T) {
 	t.Parallel()
 	broken := completionInventory(t)
-	writeFile(t, filepath.Join(broken, "k8s-prod/node-02.yaml"), "serial: [\n")
-	writeFile(t, filepath.Join(broken, "k8s-prod/_defaults.yaml"), "\t: {{\n")
+	clitest.WriteFile(t, filepath.Join(broken, "k8s-prod/node-02.yaml"), "serial: [\n")
+	clitest.WriteFile(t, filepath.Join(broken, "k8s-prod/_defaults.yaml"), "\t: {{\n")
 	badConfig := filepath.Join(t.TempDir(), "bad.yaml")
-	writeFile(t, badConfig, "power: {parallel: 0}\n")
+	clitest.WriteFile(t, badConfig, "power: {parallel: 0}\n")
 	for name, tc := range map[string]struct {
 		args []string
 		want []string
@@ -170,7 +172,7 @@ func TestTabFindsItsNodesAmong10000(t *testing.T) {
 			t.Fatal(err)
 		}
 		for node := range 1000 {
-			writeFile(t, filepath.Join(folder, fmt.Sprintf("node-%04d.yaml", node)), fmt.Sprintf("serial: S%d-%d\nip: 10.0.0.1\nlabels: {rack: r%d}\n", cluster, node, node%40))
+			clitest.WriteFile(t, filepath.Join(folder, fmt.Sprintf("node-%04d.yaml", node)), fmt.Sprintf("serial: S%d-%d\nip: 10.0.0.1\nlabels: {rack: r%d}\n", cluster, node, node%40))
 		}
 	}
 	if words, _ := completed(t, "--inventory", dir, "--cluster", "k8s-07", "--node", "node-05"); len(words) != 100 {

@@ -5,7 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -16,8 +18,8 @@ func TestTheExamplesOfTheDocumentationAreSound(t *testing.T) {
 	if err != nil || len(findings) > 0 || len(tree.Nodes) != 4 {
 		t.Errorf("%d nodes, error %v, findings:\n%v", len(tree.Nodes), err, findings)
 	}
-	a := &app{flags: flags{config: "../../../docs/examples/provision.yaml"}}
-	c, err := a.loadConfig()
+	a := &session.App{Flags: session.Flags{Config: "../../../docs/examples/provision.yaml"}}
+	c, err := a.LoadConfig()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,10 +59,10 @@ func TestMistakesInTheConfigurationAreToldByFileAndLine(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			file := t.TempDir() + "/provision.yaml"
-			writeFile(t, file, tc.text)
+			clitest.WriteFile(t, file, tc.text)
 			r := provision(t, "inventory", "validate", "--config", file)
-			if r.status != exitUsage {
-				t.Errorf("status %d, want %d", r.status, exitUsage)
+			if r.status != session.ExitUsage {
+				t.Errorf("status %d, want %d", r.status, session.ExitUsage)
 			}
 			for _, want := range tc.want {
 				if !strings.Contains(r.err, want) {
@@ -85,9 +87,9 @@ func TestAConfigurationMayBeEmptyOrMerged(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			file := filepath.Join(t.TempDir(), "provision.yaml")
-			writeFile(t, file, text)
-			a := &app{flags: flags{config: file}}
-			c, err := a.loadConfig()
+			clitest.WriteFile(t, file, text)
+			a := &session.App{Flags: session.Flags{Config: file}}
+			c, err := a.LoadConfig()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -102,7 +104,7 @@ func TestAConfigurationMayBeEmptyOrMerged(t *testing.T) {
 func TestShowGivesTheMergedValues(t *testing.T) {
 	t.Parallel()
 	r := provision(t, "inventory", "show", "--inventory", "../../../inventory/testdata/reference/nodes", "--node", "node-01", "-o", "json")
-	if r.status != exitDone {
+	if r.status != session.ExitDone {
 		t.Fatalf("status %d: %s", r.status, r.err)
 	}
 	for _, want := range []string{`"serial": "ABCDEFGHIJ01"`, `"vlan": "1234"`, `"install": true`, `"talosVersion": "v1.9.5"`, `"ntp": "fr.pool.ntp.org"`} {

@@ -6,17 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/e2e/support/clitest"
 )
 
 const repositoryRoot = "../../.."
 
 func TestMain(m *testing.M) { os.Exit(clitest.RunWithOwnStateHome(m)) }
-
-var (
-	writeFile = clitest.WriteFile
-	textOf    = clitest.ReadFile
-)
 
 // result is what a user or a script sees of one command.
 type result struct {
@@ -33,7 +29,7 @@ func provision(t *testing.T, args ...string) result {
 func provisionAt(t *testing.T, in io.Reader, terminal bool, args ...string) result {
 	t.Helper()
 	var out, errOut strings.Builder
-	status := Run(t.Context(), args, Caller{In: in, Terminal: terminal, Out: &out, ErrOut: &errOut})
+	status := Run(t.Context(), args, session.Caller{In: in, Terminal: terminal, Out: &out, ErrOut: &errOut})
 	return result{status, out.String(), errOut.String()}
 }
 

@@ -7,6 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/talos-provision/provision/cmd/provision/cli/clustercmd"
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 )
 
 // topic is a group of commands in the help, and a page of the reference.
@@ -89,11 +92,11 @@ func findGroup(name string) string {
 
 // findHeading returns the heading of a flag in a command that has few.
 func findHeading(c *cobra.Command, f *pflag.Flag) string {
-	_, isTimeout := f.Value.(timeFlag)
+	_, isTimeout := f.Value.(clustercmd.TimeFlag)
 	switch {
 	case isTimeout:
 		return timeoutHeading
-	case slices.Contains(selectionFlags, f.Name):
+	case slices.Contains(session.SelectionFlags, f.Name):
 		return selectionHeading
 	case f.Name == "help" || c.Root().PersistentFlags().Lookup(f.Name) != nil:
 		return globalHeading
@@ -162,7 +165,7 @@ func printUsage(c *cobra.Command) error {
 		}
 	}
 	line := c.UseLine()
-	if isGroup(c) {
+	if session.IsGroup(c) {
 		line = c.CommandPath() + " COMMAND"
 	}
 	section("Usage", "  "+line)
@@ -177,7 +180,7 @@ func printUsage(c *cobra.Command) error {
 	for _, heading := range listHeadings() {
 		section(heading, formatFlags(flagsBelow(c, heading), 0))
 	}
-	if isGroup(c) {
+	if session.IsGroup(c) {
 		fmt.Fprintf(&text, "\n`%s --help` shows the flags of a command.\n", line)
 	}
 	_, err := fmt.Fprint(c.OutOrStderr(), text.String()[1:])

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 )
 
 // BenchmarkTenfoldInput reports how much longer `inventory validate` takes for a file of ten times the usual size.
@@ -48,7 +50,7 @@ func BenchmarkTenfoldInput(b *testing.B) {
 				}
 				var out strings.Builder
 				start := time.Now()
-				if Run(b.Context(), []string{"inventory", "validate", "--config", dir + "/provision.yaml"}, Caller{Out: &out, ErrOut: io.Discard}) != exitDone {
+				if Run(b.Context(), []string{"inventory", "validate", "--config", dir + "/provision.yaml"}, session.Caller{Out: &out, ErrOut: io.Discard}) != session.ExitDone {
 					b.Fatalf("%.500s", &out)
 				}
 				return time.Since(start)

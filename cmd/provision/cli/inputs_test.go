@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -14,13 +13,14 @@ import (
 	"testing"
 	"time"
 
-	agelib "filippo.io/age"
 	"github.com/siderolabs/crypto/x509"
 	talosconfig "github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/servicecmd"
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/e2e/support/inputtest"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
@@ -154,7 +154,7 @@ func (u fileUse) read(t *testing.T, content string) string {
 		"nodes/prod/n1.yaml": "serial: A1\n" + fill.Replace(u.node),
 		"provision.yaml":     fill.Replace("inventory: DIR/nodes\nlocal: DIR/local\nipxeDir: DIR\ndhcp: {mode: 'off'}\ntftp: {listen: '127.0.0.1:0'}\nhttp: {listen: '127.0.0.1:0'}\nnetwork: {address: 127.0.0.1}\n" + u.settings + "\n" + map[bool]string{false: "state: DIR/state"}[strings.HasPrefix(u.settings, "state:")]),
 	} {
-		writeFile(t, filepath.Join(dir, name), text)
+		clitest.WriteFile(t, filepath.Join(dir, name), text)
 	}
 	if u.command == "" {
 		return readWithoutCommand(t, config)
@@ -170,7 +170,7 @@ func readWithoutCommand(t *testing.T, config string) string {
 		t.Fatal(err)
 	}
 	if c.Serve.Git.URL != "" {
-		remote, err := NewGitSource(c.Serve.Git, t.TempDir(), source.Options{})
+		remote, err := servicecmd.NewGitSource(c.Serve.Git, t.TempDir(), source.Options{})
 		if err == nil {
 			_, err = remote.Load(t.Context())
 		}
@@ -239,20 +239,6 @@ func newBundle(t testing.TB) string {
 	return string(text)
 }
 
-func TestAnIdentityFileMayHaveAnyEncoding(t *testing.T) {
-	t.Parallel()
-	key, err := agelib.GenerateX25519Identity()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for variant, text := range inputtest.Variants("# created by age-keygen\n" + key.String() + "\n") {
-		keys, err := (&app{in: strings.NewReader(text), errOut: io.Discard}).readIdentities(t.Context(), "-")
-		if err != nil || keys.Shared() != key.String() {
-			t.Errorf("%s has no key: %v", variant, err)
-		}
-	}
-}
-
 func TestEveryKindOfYAMLFileMeansTheSameInEveryEncoding(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -272,7 +258,7 @@ func TestEveryKindOfYAMLFileMeansTheSameInEveryEncoding(t *testing.T) {
 	}
 	results := func(variant string) string {
 		for name, text := range files {
-			writeFile(t, filepath.Join(dir, name), cmp.Or(inputtest.Variants(text)[variant], text))
+			clitest.WriteFile(t, filepath.Join(dir, name), cmp.Or(inputtest.Variants(text)[variant], text))
 		}
 		var all strings.Builder
 		for _, command := range []string{"inventory validate", "inventory show n1", "config render n1"} {

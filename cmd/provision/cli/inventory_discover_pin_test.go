@@ -2,7 +2,6 @@ package cli
 
 import (
 	"net/http"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -11,6 +10,8 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -87,21 +88,11 @@ func newDiscoverySite(t *testing.T) discoverySite {
 	site := discoverySite{config: filepath.Join(dir, "provision.yaml"), nodes: filepath.Join(dir, "nodes")}
 	password := filepath.Join(dir, "password")
 
-	writeFile(t, password, "a-password")
-	writeFile(t, site.config, "inventory: "+site.nodes+"\nstate: "+filepath.Join(dir, "state")+"\n")
-	writeNested(t, filepath.Join(site.nodes, "_defaults.yaml"), "talosVersion: v1.14.1\nbmc: {username: op, passwordFile: "+password+"}\n")
+	clitest.WriteFile(t, password, "a-password")
+	clitest.WriteFile(t, site.config, "inventory: "+site.nodes+"\nstate: "+filepath.Join(dir, "state")+"\n")
+	clitest.WriteNested(t, filepath.Join(site.nodes, "_defaults.yaml"), "talosVersion: v1.14.1\nbmc: {username: op, passwordFile: "+password+"}\n")
 
 	return site
-}
-
-// writeNested writes a file whose folder may be missing.
-func writeNested(t *testing.T, file, text string) {
-	t.Helper()
-	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-		t.Fatal(err)
-	}
-
-	writeFile(t, file, text)
 }
 
 func (s discoverySite) discover(t *testing.T, args ...string) result {
@@ -144,26 +135,26 @@ func TestInitAndDiscoverPinTheKeyOfTheFirstContact(t *testing.T) {
 	site := discoverySite{config: "provision.yaml", nodes: "nodes"}
 	server.url = "127.0.0.1:" + server.port()
 
-	provision(t, "init", "--no-doctor", "--interface", "lo", "--bmc-username", "op", "--state", "state").says(t, exitDone)
-	site.discover(t, append(server.asRange(), "--install", "--write")...).says(t, exitDone)
+	provision(t, "init", "--no-doctor", "--interface", "lo", "--bmc-username", "op", "--state", "state").says(t, session.ExitDone)
+	site.discover(t, append(server.asRange(), "--install", "--write")...).says(t, session.ExitDone)
 	site.wantKey(t, server)
-	site.askPower(t).says(t, exitDone)
+	site.askPower(t).says(t, session.ExitDone)
 }
 
 func TestAKeyIsNotPinnedUnaskedBesideACAOrInsecure(t *testing.T) {
 	t.Parallel()
 	server := startSelfSignedBMC(t, "S4NEW0001")
 	ca := filepath.Join(t.TempDir(), "ca.pem")
-	writeFile(t, ca, string(server.CertificatePEM()))
+	clitest.WriteFile(t, ca, string(server.CertificatePEM()))
 
 	for _, trust := range [][]string{{"--ca-file", ca}, {"--insecure"}} {
 		site := newDiscoverySite(t)
-		site.discover(t, append(trust, "--bmc", server.url, "--write")...).says(t, exitDone)
+		site.discover(t, append(trust, "--bmc", server.url, "--write")...).says(t, session.ExitDone)
 		if got := site.loadBMCs(t)[server.url]; got.Fingerprint != "" {
 			t.Errorf("with %v, the BMC is %+v", trust, got)
 		}
 
-		site.discover(t, "--pin", "--write").says(t, exitDone)
+		site.discover(t, "--pin", "--write").says(t, session.ExitDone)
 		site.wantKey(t, server)
 	}
 }
@@ -173,15 +164,15 @@ func TestABMCThatTheCADoesNotKnowIsOnlyPinnedByThePrintedCommand(t *testing.T) {
 	site := newDiscoverySite(t)
 	server := startSelfSignedBMC(t, "S4NEW0001")
 	ca := filepath.Join(t.TempDir(), "ca.pem")
-	writeFile(t, ca, string(startSelfSignedBMC(t, "S4OTHER01").CertificatePEM()))
+	clitest.WriteFile(t, ca, string(startSelfSignedBMC(t, "S4OTHER01").CertificatePEM()))
 
 	refused := site.discover(t, "--bmc", server.url, "--ca-file", ca, "--pin", "--write")
-	refused.says(t, exitFailed, server.fingerprint)
+	refused.says(t, session.ExitFailed, server.fingerprint)
 	if bmcs := site.loadBMCs(t); len(bmcs) > 0 || server.countPasswords() > 0 {
 		t.Fatalf("a key was trusted that nobody has accepted: %+v", bmcs)
 	}
 
-	provision(t, findDiscover(t, refused)...).says(t, exitDone)
+	provision(t, findDiscover(t, refused)...).says(t, session.ExitDone)
 	site.wantKey(t, server)
 }
 
@@ -189,15 +180,15 @@ func TestAHandWrittenNodeGetsNoPasswordUntilThePrintedCommandPinsIt(t *testing.T
 	t.Parallel()
 	site := newDiscoverySite(t)
 	server := startSelfSignedBMC(t, "S4OWN0001")
-	writeNested(t, filepath.Join(site.nodes, "prod/a.yaml"), "bmc:\n  address: "+server.url+"\n")
+	clitest.WriteNested(t, filepath.Join(site.nodes, "prod/a.yaml"), "bmc:\n  address: "+server.url+"\n")
 
 	refused := site.askPower(t)
-	refused.says(t, exitFailed, server.fingerprint)
+	refused.says(t, session.ExitFailed, server.fingerprint)
 	if server.countPasswords() > 0 {
 		t.Fatal("an unknown key has got the password")
 	}
 
-	provision(t, findDiscover(t, refused)...).says(t, exitDone)
+	provision(t, findDiscover(t, refused)...).says(t, session.ExitDone)
 	site.wantKey(t, server)
 }
 
@@ -221,9 +212,9 @@ func TestNoScanSendsThePasswordToAnotherKeyAtAPinnedAddress(t *testing.T) {
 		"scanned by plain": {"address: " + byName, []string{"--bmc", "http://127.0.0.1:" + server.port()}},
 	} {
 		site := newDiscoverySite(t)
-		writeNested(t, filepath.Join(site.nodes, "stage/b.yaml"), "bmc: {"+tt.settings+", "+pin+"}\n")
+		clitest.WriteNested(t, filepath.Join(site.nodes, "stage/b.yaml"), "bmc: {"+tt.settings+", "+pin+"}\n")
 
-		site.discover(t, append(tt.scan, "--write")...).says(t, exitFailed, "stage")
+		site.discover(t, append(tt.scan, "--write")...).says(t, session.ExitFailed, "stage")
 		if server.countPasswords() > 0 {
 			t.Fatalf("%s: another key has got the password", name)
 		}
@@ -245,9 +236,9 @@ func TestOnlyAServersBMCInARangeGetsThePassword(t *testing.T) {
 			t.Fatalf("%s: the device has got the password", name)
 		}
 
-		provision(t, findDiscover(t, skipped)...).says(t, exitDone)
+		provision(t, findDiscover(t, skipped)...).says(t, session.ExitDone)
 		site.wantKey(t, device)
-		site.discover(t, device.asRange()...).says(t, exitDone) // now the inventory names it
+		site.discover(t, device.asRange()...).says(t, session.ExitDone) // now the inventory names it
 	}
 }
 
@@ -256,29 +247,29 @@ func TestChangedKeysAreShownAndConfirmedBeforeTheyGetThePassword(t *testing.T) {
 	site := newDiscoverySite(t)
 	first, second := startSelfSignedBMC(t, "S4OWN0001"), startSelfSignedBMC(t, "S4OWN0002")
 	both := first.url + "," + second.url
-	site.discover(t, "--bmc", both, "--write").says(t, exitDone)
+	site.discover(t, "--bmc", both, "--write").says(t, session.ExitDone)
 
 	sent := first.countPasswords() + second.countPasswords()
 	newFirst, newSecond := first.withNewKey(t), second.withNewKey(t)
 	all := []string{first.fingerprint, newFirst.fingerprint, second.fingerprint, newSecond.fingerprint}
 
-	site.discover(t, "--pin").says(t, exitFailed, all...)
+	site.discover(t, "--pin").says(t, session.ExitFailed, all...)
 	command := findDiscover(t, site.discover(t, "--bmc", both, "--write", "--yes"))
-	provisionAt(t, strings.NewReader("no\n"), true, command...).says(t, exitRefused, all...)
+	provisionAt(t, strings.NewReader("no\n"), true, command...).says(t, session.ExitRefused, all...)
 	unconfirmed := provision(t, command...)
-	unconfirmed.says(t, exitRefused, all...)
+	unconfirmed.says(t, session.ExitRefused, all...)
 
 	if first.countPasswords()+second.countPasswords() != sent {
 		t.Fatal("a key has got the password before it was confirmed")
 	}
 
-	provision(t, findDiscover(t, unconfirmed)...).says(t, exitDone, all...)
+	provision(t, findDiscover(t, unconfirmed)...).says(t, session.ExitDone, all...)
 	site.wantKey(t, newFirst)
 	site.wantKey(t, newSecond)
 
 	newFirst = first.withNewKey(t)
-	provisionAt(t, strings.NewReader("yes\n"), true, findDiscover(t, site.askPower(t))...).says(t, exitDone, newFirst.fingerprint)
-	site.askPower(t).says(t, exitDone)
+	provisionAt(t, strings.NewReader("yes\n"), true, findDiscover(t, site.askPower(t))...).says(t, session.ExitDone, newFirst.fingerprint)
+	site.askPower(t).says(t, session.ExitDone)
 }
 
 // slowYes confirms a question after something else has happened.
@@ -293,12 +284,12 @@ func TestOnlyTheKeyThatWasShownIsAccepted(t *testing.T) {
 	t.Parallel()
 	site := newDiscoverySite(t)
 	server := startSelfSignedBMC(t, "S4OWN0001")
-	site.discover(t, "--bmc", server.url, "--write").says(t, exitDone)
+	site.discover(t, "--bmc", server.url, "--write").says(t, session.ExitDone)
 	sent := server.countPasswords()
 	server.withNewKey(t)
 
 	answer := slowYes{func() { server.withNewKey(t) }}
-	provisionAt(t, answer, true, findDiscover(t, site.askPower(t))...).says(t, exitFailed)
+	provisionAt(t, answer, true, findDiscover(t, site.askPower(t))...).says(t, session.ExitFailed)
 	site.wantKey(t, server)
 
 	if server.countPasswords() != sent {
@@ -311,13 +302,13 @@ func TestAConfirmedKeyIsSavedAlthoughTheMachineIsAnother(t *testing.T) {
 	site := newDiscoverySite(t)
 	server := startSelfSignedBMC(t, "S4NEW0001")
 	file := filepath.Join(site.nodes, "prod/a.yaml")
-	writeNested(t, file, "serial: S4OLD0001\nbmc:\n  address: "+server.url+"\n  fingerprint: "+server.fingerprint+"\n")
+	clitest.WriteNested(t, file, "serial: S4OLD0001\nbmc:\n  address: "+server.url+"\n  fingerprint: "+server.fingerprint+"\n")
 	server = server.withNewKey(t)
 
-	site.discover(t, "--pin", "--write", "--yes").says(t, exitRefused)
+	site.discover(t, "--pin", "--write", "--yes").says(t, session.ExitRefused)
 	site.wantKey(t, server)
 
-	if text := textOf(t, file); !strings.Contains(text, "S4OLD0001") {
+	if text := clitest.ReadFile(t, file); !strings.Contains(text, "S4OLD0001") {
 		t.Errorf("a node without a hold has followed another machine:\n%s", text)
 	}
 }
@@ -328,12 +319,12 @@ func TestAPinnedNodeIsNotInsecure(t *testing.T) {
 	old := startSelfSignedBMC(t, "S4OLD0001")
 	added := startSelfSignedBMC(t, "S4NEW0001")
 
-	site.discover(t, "--bmc", old.url, "--insecure", "--write").says(t, exitDone)
+	site.discover(t, "--bmc", old.url, "--insecure", "--write").says(t, session.ExitDone)
 	if got := site.loadBMCs(t)[old.url]; !got.Insecure {
 		t.Fatalf("without a pin, no later command reaches the BMC %+v", got)
 	}
 
-	site.discover(t, "--bmc", old.url+","+added.url, "--pin", "--insecure", "--write").says(t, exitDone)
+	site.discover(t, "--bmc", old.url+","+added.url, "--pin", "--insecure", "--write").says(t, session.ExitDone)
 	for _, server := range []selfSignedBMC{old, added} {
 		if got := site.loadBMCs(t)[server.url]; got.Insecure || got.Fingerprint != server.fingerprint {
 			t.Errorf("the BMC is %+v, want only the key %s", got, server.fingerprint)
@@ -346,12 +337,12 @@ func TestPinningWithoutAddressesTakesThoseOfTheCluster(t *testing.T) {
 	site := newDiscoverySite(t)
 	own := startSelfSignedBMC(t, "S4OWN0001")
 	foreign := startSelfSignedBMC(t, "S4FOREIGN1")
-	writeNested(t, filepath.Join(site.nodes, "prod/a.yaml"), "bmc:\n  address: "+own.url+"\n")
-	writeNested(t, filepath.Join(site.nodes, "stage/b.yaml"), "bmc:\n  address: "+foreign.url+"\n")
+	clitest.WriteNested(t, filepath.Join(site.nodes, "prod/a.yaml"), "bmc:\n  address: "+own.url+"\n")
+	clitest.WriteNested(t, filepath.Join(site.nodes, "stage/b.yaml"), "bmc:\n  address: "+foreign.url+"\n")
 
-	site.discover(t, "--write").says(t, exitUsage)
-	site.discover(t, "--pin", "--insecure", "--write", "--bmc", "").says(t, exitUsage)
-	site.discover(t, "--pin", "--insecure", "--write").says(t, exitDone)
+	site.discover(t, "--write").says(t, session.ExitUsage)
+	site.discover(t, "--pin", "--insecure", "--write", "--bmc", "").says(t, session.ExitUsage)
+	site.discover(t, "--pin", "--insecure", "--write").says(t, session.ExitDone)
 
 	bmcs := site.loadBMCs(t)
 	if bmcs[own.url].Fingerprint != own.fingerprint || bmcs[foreign.url].Fingerprint != "" {

@@ -6,6 +6,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/talos-provision/provision/cmd/provision/cli/inventorycmd"
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 )
 
 // importing writes a configuration, an inventory of one node, and a table. It returns the paths of
@@ -36,25 +40,25 @@ func TestATableBecomesAnInventory(t *testing.T) {
 	config, file, nodes := importing(t, "Server;IP;iDRAC;Service Tag;Rack;Owner;BMC Password\nnode-01;10.20.0.99;10.99.0.99;X;r1;;\nNODE-02;10.20.0.12;10.99.0.12;0042;r7;me;hunter2\n")
 	args := []string{"inventory", "import", file, "--config", config, "--cluster", "k8s-prod"}
 	dry := provision(t, args...)
-	dry.says(t, exitDone, "+serial: \"0042\"", "1 node file would be written", "Owner", "BMC Password", "k8s-prod/node-01.yaml")
+	dry.says(t, session.ExitDone, "+serial: \"0042\"", "1 node file would be written", "Owner", "BMC Password", "k8s-prod/node-01.yaml")
 	if _, err := os.Stat(filepath.Join(nodes, "k8s-prod/node-02.yaml")); err == nil {
 		t.Error("something was written without --write")
 	}
 	written := provision(t, append(args, "--write")...)
-	written.says(t, exitDone, "1 node file was written")
+	written.says(t, session.ExitDone, "1 node file was written")
 	if strings.Contains(dry.out+written.out, "hunter2") {
 		t.Error("the password is shown")
 	}
-	got := textOf(t, filepath.Join(nodes, "k8s-prod/node-02.yaml"))
+	got := clitest.ReadFile(t, filepath.Join(nodes, "k8s-prod/node-02.yaml"))
 	want := "# From racks.csv, line 3\nip: 10.20.0.12\nserial: \"0042\"\ninstall: false # set to true to install it in the cluster's next run\nlabels:\n  rack: r7\nbmc:\n  address: 10.99.0.12\n"
 	if got != want {
 		t.Errorf("the file is\n%s\nwant\n%s", got, want)
 	}
-	if kept := textOf(t, filepath.Join(nodes, "k8s-prod/node-01.yaml")); !strings.Contains(kept, "10.20.0.11") {
+	if kept := clitest.ReadFile(t, filepath.Join(nodes, "k8s-prod/node-01.yaml")); !strings.Contains(kept, "10.20.0.11") {
 		t.Errorf("a file that was there is now\n%s", kept)
 	}
-	provision(t, "inventory", "validate", "--config", config).says(t, exitDone)
-	provision(t, append(args, "--write")...).says(t, exitDone, "2 files already")
+	provision(t, "inventory", "validate", "--config", config).says(t, session.ExitDone)
+	provision(t, append(args, "--write")...).says(t, session.ExitDone, "2 files already")
 }
 
 // If one line of the table is wrong, the command writes nothing at all.
@@ -71,14 +75,14 @@ func TestAWrongTableWritesNothing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			config, file, nodes := importing(t, tt.table)
-			provision(t, "inventory", "import", file, "--config", config, "--cluster", "k8s-prod", "--write").says(t, exitUsage, tt.want)
+			provision(t, "inventory", "import", file, "--config", config, "--cluster", "k8s-prod", "--write").says(t, session.ExitUsage, tt.want)
 			if left, err := os.ReadDir(filepath.Join(nodes, "k8s-prod")); err != nil || len(left) != 1 {
 				t.Errorf("%d files are there, error %v", len(left), err)
 			}
 		})
 	}
 	config, file, _ := importing(t, "name,ip\na,10.20.0.12\n")
-	provision(t, "inventory", "import", file, "--config", config).says(t, exitUsage, "--cluster NAME")
+	provision(t, "inventory", "import", file, "--config", config).says(t, session.ExitUsage, "--cluster NAME")
 }
 
 func TestAnExportOfNetBoxBecomesAnInventory(t *testing.T) {
@@ -89,9 +93,9 @@ silo-2.north.example.net,Planned,North 1,Hall 2,Worker,10.20.0.22/24,10.99.0.22/
 tor-1,Active,North 1,Hall 2,Leaf,10.20.0.2/24,10.99.0.2/24,,
 `)
 	args := []string{"inventory", "import", file, "--config", config, "--cluster", "k8s-prod", "--write"}
-	provision(t, append(args, "--where", "Role!=Leaf")...).says(t, exitUsage, "HEADING=VALUE")
+	provision(t, append(args, "--where", "Role!=Leaf")...).says(t, session.ExitUsage, "HEADING=VALUE")
 	provision(t, append(args, "--where", "Status=active", "--where", "Role=Control Plane", "--where", "role=Worker", "--column", "Location=labels.room")...).
-		says(t, exitDone, "1 node file was written", "OOB IP as bmc.address")
+		says(t, session.ExitDone, "1 node file was written", "OOB IP as bmc.address")
 	want := `# From racks.csv, line 2
 ip: 10.20.0.21
 mac: 0c:c4:7a:00:00:01
@@ -106,7 +110,7 @@ labels:
 bmc:
   address: 10.99.0.21
 `
-	if got := textOf(t, filepath.Join(nodes, "k8s-prod/silo-1.yaml")); got != want {
+	if got := clitest.ReadFile(t, filepath.Join(nodes, "k8s-prod/silo-1.yaml")); got != want {
 		t.Errorf("the file is\n%s\nwant\n%s", got, want)
 	}
 }
@@ -115,8 +119,8 @@ func TestAnImportWarnsOfDoubtfulValuesByRow(t *testing.T) {
 	t.Parallel()
 	config, file, _ := importing(t, "Name,IP,VLAN,Role\na,10.20.0.21,n/a,Worker\nb,10.20.0.22,n/a,worker.\nc,10.20.0.1,7,master\n")
 	got := provision(t, "inventory", "import", file, "--config", config, "--cluster", "k8s-prod", "-o", "json")
-	got.says(t, exitDone, `lines 2, 3, column "VLAN": warning: "n/a"`, `line 3, column "Role": warning: "worker."`, `line 4, column "IP": warning:`)
-	var result importResult
+	got.says(t, session.ExitDone, `lines 2, 3, column "VLAN": warning: "n/a"`, `line 3, column "Role": warning: "worker."`, `line 4, column "IP": warning:`)
+	var result inventorycmd.ImportResult
 	if err := json.Unmarshal([]byte(got.out), &result); err != nil || len(result.Warnings) != 4 || len(result.Files) != 3 {
 		t.Errorf("%v: %s", err, got.out)
 	}

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 )
 
 // renderSite writes files for `provision inventory render` and returns their folder.
@@ -46,13 +48,13 @@ func TestRenderWritesBothFilesOfABootServer(t *testing.T) {
 	for _, line := range []string{
 		"interface=eth1\n", "dhcp-range=set:net0,192.168.42.100,192.168.42.200,255.255.255.0,3600\n", "tftp-root=/srv/boot\n", "tftp-single-port\n", "dhcp-boot=tag:ipxe,http://192.168.42.1/x.ipxe\n",
 	} {
-		if dnsmasq.status != exitDone || !strings.Contains(dnsmasq.out, line) {
+		if dnsmasq.status != session.ExitDone || !strings.Contains(dnsmasq.out, line) {
 			t.Errorf("status %d, no %q in:\n%s%s", dnsmasq.status, line, dnsmasq.out, dnsmasq.err)
 		}
 	}
 
 	ipxe := run("--format", "ipxe", "--cluster", "prod")
-	if ipxe.status != exitDone || !strings.Contains(ipxe.out, "iseq ${board-serial} B1 && set by-board node_prod_a ||\n") ||
+	if ipxe.status != session.ExitDone || !strings.Contains(ipxe.out, "iseq ${board-serial} B1 && set by-board node_prod_a ||\n") ||
 		!strings.Contains(ipxe.out, "\nkernel http://mirror.example/image/376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba/v1.13.9/kernel-amd64 initrd=initramfs.xz talos.platform=metal slab_nomerge pti=on talos.halt_if_installed=1 || goto failed\n") ||
 		strings.Contains(ipxe.out, "S9ABC") {
 		t.Errorf("status %d:\n%s%s", ipxe.status, ipxe.out, ipxe.err)
@@ -71,8 +73,8 @@ func TestRenderWritesBothFilesOfABootServer(t *testing.T) {
 		"no subnet":      {"--format", "dnsmasq", "--config", os.DevNull},
 		"not a file nam": {"--format", "dnsmasq", "--script-url", "http://u:p@h"},
 	} {
-		if r := run(args...); r.status != exitUsage || (name != "no subnet" && !strings.Contains(r.err, name)) {
-			t.Errorf("%v: status %d, %q: want %d and %q", args, r.status, r.err, exitUsage, name)
+		if r := run(args...); r.status != session.ExitUsage || (name != "no subnet" && !strings.Contains(r.err, name)) {
+			t.Errorf("%v: status %d, %q: want %d and %q", args, r.status, r.err, session.ExitUsage, name)
 		}
 	}
 }
@@ -82,7 +84,7 @@ func TestRenderTellsWhichNodesAStaticScriptCannotBoot(t *testing.T) {
 	dir := renderSite(t, map[string]string{"prod/a.yaml": "serial: S1ABC\ninstall: true\nschematicID: 376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba\ntalosVersion: v1.13.9\nkernelArgs: talos.platform=metal slab_nomerge pti=on\n" +
 		"bmc: {address: 10.0.0.1}\n", "prod/b.yaml": "serial: S1ABC\nbmc: {address: 10.0.0.2}\n"})
 	r := provision(t, "inventory", "render", "--config", os.DevNull, "--inventory", dir, "--format", "ipxe")
-	if r.status != exitFailed || !strings.Contains(r.err, "prod/a boots its local disk: other nodes share its serial S1ABC") || strings.Contains(r.err, "prod/b boots") || !strings.HasPrefix(r.out, "#!ipxe\n") {
+	if r.status != session.ExitFailed || !strings.Contains(r.err, "prod/a boots its local disk: other nodes share its serial S1ABC") || strings.Contains(r.err, "prod/b boots") || !strings.HasPrefix(r.out, "#!ipxe\n") {
 		t.Errorf("status %d\n%s%s", r.status, r.out, r.err)
 	}
 }

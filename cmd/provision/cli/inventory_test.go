@@ -11,6 +11,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/inventorycmd"
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -23,7 +26,7 @@ func inventoryOf(t *testing.T, files map[string]string) string {
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		writeFile(t, path, content)
+		clitest.WriteFile(t, path, content)
 	}
 	return dir
 }
@@ -37,14 +40,14 @@ func TestValidateExitStatus(t *testing.T) {
 		want    int
 		says    string
 	}{
-		"sound":                    {"serial: A1\n", nil, exitDone, "nodes: 1, errors: 0, warnings: 0"},
-		"sound, strict":            {"serial: A1\n", []string{"--strict"}, exitDone, "nodes: 1, errors: 0, warnings: 0"},
-		"warning":                  {warned, nil, exitDone, "c/n1.yaml:1:7: warning: n1 has a vlan but no ip"},
-		"warning, strict":          {warned, []string{"--strict"}, exitUsage, "c/n1.yaml:1:7: error: n1 has a vlan but no ip"},
-		"error":                    {"serail: A1\n", nil, exitUsage, "c/n1.yaml:1:1: error: unknown key serail; did you mean serial?"},
-		"error as JSON":            {"serail: A1\n", []string{"-o", "json"}, exitUsage, `"rule": "unknown-key"`},
-		"warning as SARIF, strict": {warned, []string{"-o", "sarif", "--strict"}, exitUsage, `"level": "error"`},
-		"error as annotation":      {"serail: A1\n", []string{"-o", "github"}, exitUsage, "::error file="},
+		"sound":                    {"serial: A1\n", nil, session.ExitDone, "nodes: 1, errors: 0, warnings: 0"},
+		"sound, strict":            {"serial: A1\n", []string{"--strict"}, session.ExitDone, "nodes: 1, errors: 0, warnings: 0"},
+		"warning":                  {warned, nil, session.ExitDone, "c/n1.yaml:1:7: warning: n1 has a vlan but no ip"},
+		"warning, strict":          {warned, []string{"--strict"}, session.ExitUsage, "c/n1.yaml:1:7: error: n1 has a vlan but no ip"},
+		"error":                    {"serail: A1\n", nil, session.ExitUsage, "c/n1.yaml:1:1: error: unknown key serail; did you mean serial?"},
+		"error as JSON":            {"serail: A1\n", []string{"-o", "json"}, session.ExitUsage, `"rule": "unknown-key"`},
+		"warning as SARIF, strict": {warned, []string{"-o", "sarif", "--strict"}, session.ExitUsage, `"level": "error"`},
+		"error as annotation":      {"serail: A1\n", []string{"-o", "github"}, session.ExitUsage, "::error file="},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -55,7 +58,7 @@ func TestValidateExitStatus(t *testing.T) {
 			}
 		})
 	}
-	if r := provision(t, "inventory", "validate", "-o", "xml"); r.status != exitUsage || !strings.Contains(r.err, "table, json, yaml, sarif, github or gitlab") {
+	if r := provision(t, "inventory", "validate", "-o", "xml"); r.status != session.ExitUsage || !strings.Contains(r.err, "table, json, yaml, sarif, github or gitlab") {
 		t.Errorf("unknown format: %d %s", r.status, r.err)
 	}
 }
@@ -119,7 +122,7 @@ func TestSchemaIsThePublishedOne(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r := provision(t, "inventory", "schema"); r.status != exitDone || r.out != string(published) {
+	if r := provision(t, "inventory", "schema"); r.status != session.ExitDone || r.out != string(published) {
 		t.Errorf("status %d, %d bytes, want the %d of docs/inventory.schema.json", r.status, len(r.out), len(published))
 	}
 }
@@ -148,10 +151,10 @@ a        n3    no       -         BMC 10.9.9.3     read from the BMC
 b        n1    no       -         serial S1        yes
 b        n4    no       -         -                no: give it a bmc.address, serial, boardSerial, uuid or mac
 `
-	if diff := cmp.Diff(want, r.out); diff != "" || r.status != exitDone {
+	if diff := cmp.Diff(want, r.out); diff != "" || r.status != session.ExitDone {
 		t.Errorf("status %d, output (-want +got):\n%s", r.status, diff)
 	}
-	var nodes []listedNode
+	var nodes []inventorycmd.ListedNode
 	r = provision(t, "inventory", "list", "--inventory", dir, "-o", "json", "--node", "a/n1,b/n1")
 	if err := json.Unmarshal([]byte(r.out), &nodes); err != nil || len(nodes) != 2 {
 		t.Fatalf("%v: %s", err, r.out)
@@ -166,7 +169,7 @@ func TestListShowsAnInventoryWithErrors(t *testing.T) {
 	t.Parallel()
 	dir := inventoryOf(t, map[string]string{"a/n1.yaml": "boardSerial: B1\n", "a/n2.yaml": "boardSerial: B1\n"})
 	r := provision(t, "inventory", "list", "--inventory", dir)
-	if r.status != exitUsage || !strings.Contains(r.err, "n2 (a/n2.yaml:1)") || !strings.Contains(r.out, "no: board serial B1 is claimed by a/n1 and a/n2") {
+	if r.status != session.ExitUsage || !strings.Contains(r.err, "n2 (a/n2.yaml:1)") || !strings.Contains(r.out, "no: board serial B1 is claimed by a/n1 and a/n2") {
 		t.Errorf("status %d:\n%s%s", r.status, r.out, r.err)
 	}
 }
@@ -184,7 +187,7 @@ func TestSelectionFlags(t *testing.T) {
 		"--exclude b/*,n2":                   "a/n1 a/n3",
 		"-l role!=control --exclude n1":      "a/n2 b/n4",
 	} {
-		var nodes []listedNode
+		var nodes []inventorycmd.ListedNode
 		r := provision(t, append([]string{"inventory", "list", "--inventory", dir, "-o", "json"}, strings.Fields(args)...)...)
 		if err := json.Unmarshal([]byte(r.out), &nodes); err != nil {
 			t.Fatalf("%s: %v: %s", args, err, r.err)
@@ -206,7 +209,7 @@ func TestSelectionFlags(t *testing.T) {
 		"--selector role==(x)": "is not a condition",
 	} {
 		r := provision(t, append([]string{"inventory", "list", "--inventory", dir}, strings.Fields(args)...)...)
-		if r.status != exitUsage || !strings.Contains(r.err, want) {
+		if r.status != session.ExitUsage || !strings.Contains(r.err, want) {
 			t.Errorf("%s: status %d, error %q lacks %q", args, r.status, r.err, want)
 		}
 	}

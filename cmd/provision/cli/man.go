@@ -12,6 +12,8 @@ import (
 	"github.com/cpuguy83/go-md2man/v2/md2man"
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
+
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 )
 
 // environment lists the variables that the program reads, in Markdown.
@@ -70,7 +72,7 @@ func manCommand() *cobra.Command {
 func manualPage(c *cobra.Command) ([]byte, error) {
 	c.DisableAutoGenTag = true
 	c.Long = listStatuses(c.Long)
-	header := doc.GenManHeader{Date: &time.Time{}, Source: "provision " + buildVersion(), Manual: "User Commands"}
+	header := doc.GenManHeader{Date: &time.Time{}, Source: "provision " + session.BuildVersion(), Manual: "User Commands"}
 	var page bytes.Buffer
 	if err := doc.GenMan(c, &header, &page); err != nil {
 		return nil, fmt.Errorf("write the manual page of %s: %w", c.CommandPath(), err)
@@ -102,7 +104,7 @@ var statusItem = regexp.MustCompile(`(?:^|;)\s+(\d+)`)
 
 // listStatuses turns the exit statuses at the end of a long text into a Markdown list below a heading.
 func listStatuses(long string) string {
-	text, statuses, found := strings.Cut(long, exitHeading)
+	text, statuses, found := strings.Cut(long, session.ExitHeading)
 	if !found {
 		return long
 	}
@@ -112,7 +114,7 @@ func listStatuses(long string) string {
 // documented returns the commands that have a page, which are root and all commands below it that are not hidden.
 func documented(root *cobra.Command) []*cobra.Command {
 	var commands []*cobra.Command
-	eachCommand(root, func(c *cobra.Command) {
+	session.EachCommand(root, func(c *cobra.Command) {
 		if c.IsAvailableCommand() {
 			commands = append(commands, c)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/e2e/needs"
 )
 
@@ -19,11 +20,12 @@ import (
 func environmentRead(t *testing.T) []string {
 	t.Helper()
 	sources, err := filepath.Glob("*.go")
+	below, belowErr := filepath.Glob("*/*.go")
 	read, readErr := filepath.Glob("../settings/*.go")
-	if err := errors.Join(err, readErr); err != nil {
+	if err := errors.Join(err, belowErr, readErr); err != nil {
 		t.Fatal(err)
 	}
-	sources = append(sources, read...)
+	sources = slices.Concat(sources, below, read)
 	var names []string
 	for _, source := range append(sources, "../../../provisioner/state/store/location.go") {
 		if strings.HasSuffix(source, "_test.go") {
@@ -45,7 +47,7 @@ func environmentRead(t *testing.T) []string {
 func manual(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "man1")
-	if r := provision(t, "man", dir); r.status != exitDone {
+	if r := provision(t, "man", dir); r.status != session.ExitDone {
 		t.Fatalf("status %d: %s", r.status, r.err)
 	}
 	return dir
@@ -89,7 +91,7 @@ func TestTheManualLosesNoWordOfTheHelp(t *testing.T) {
 			}
 		})
 		text := asTyped.Replace(string(page))
-		for word := range strings.FieldsSeq(strings.NewReplacer("`", "", exitHeading, "").Replace(help)) {
+		for word := range strings.FieldsSeq(strings.NewReplacer("`", "", session.ExitHeading, "").Replace(help)) {
 			if word = strings.Trim(word, "#;."); !strings.Contains(text, word) {
 				t.Errorf("the manual page of %s lacks %q", c.CommandPath(), word)
 			}

@@ -1,15 +1,13 @@
 package cli
 
 import (
-	"net"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/cmd/provision/settings"
-	"github.com/talos-provision/provision/e2e/support/clitest"
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 )
 
 func TestTheRemedyForAManagedClusterKeepsWhatWasAskedFor(t *testing.T) {
@@ -20,39 +18,21 @@ func TestTheRemedyForAManagedClusterKeepsWhatWasAskedFor(t *testing.T) {
 		"cluster restore c --lost a --lost b --no-save --yes":                "cluster restore --cluster c --lost a,b --no-save",
 		"remove n1 --dead=false -o json":                                     "remove --node n1 --dead=false --output json",
 	} {
-		a := &app{}
+		a := &session.App{}
 		root := rootCommand(a)
 		var got []string
-		eachCommand(root, func(c *cobra.Command) {
+		session.EachCommand(root, func(c *cobra.Command) {
 			c.RunE = func(c *cobra.Command, args []string) (err error) {
 				for _, name := range args {
-					err = a.takeName(c, a.rule, name)
+					err = a.TakeName(c, a.Rule, name)
 				}
-				got = a.commandWithout()
+				got = a.CommandWithout()
 				return err
 			}
 		})
 		root.SetArgs(strings.Fields(given))
 		if err := root.ExecuteContext(t.Context()); err != nil || !slices.Equal(got, strings.Fields("provision "+want)) {
 			t.Errorf("%s: got %q, %v; want %s", given, got, err, want)
-		}
-	}
-}
-
-func TestTheURLOfADaemonIsOneThatOtherHostsCanVerify(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct{ listens, certified, want string }{
-		{"192.0.2.5", "192.0.2.5", "https://192.0.2.5:9090"},
-		{"::", "2001:db8::5", "https://[2001:db8::5]:9090"},
-		{"0.0.0.0", "127.0.0.1", ""},
-		{"127.0.0.1", "", ""},
-	} {
-		var admin settings.Admin
-		if c.certified != "" {
-			admin.CertFile, admin.KeyFile = clitest.WriteCertificate(t, t.TempDir(), c.certified)
-		}
-		if got := serverURL(admin, &net.TCPAddr{IP: net.ParseIP(c.listens), Port: 9090}, "boot-1"); got != c.want {
-			t.Errorf("%+v: got %q", c, got)
 		}
 	}
 }

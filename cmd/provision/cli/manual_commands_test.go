@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/support/userdocs"
 )
@@ -14,7 +15,7 @@ import (
 // parseCommandLine checks the subcommands, flags and arguments of a command line, and runs nothing.
 func parseCommandLine(args []string) (*cobra.Command, error) {
 	root := testRoot()
-	eachCommand(root, func(c *cobra.Command) {
+	session.EachCommand(root, func(c *cobra.Command) {
 		c.PersistentPreRunE, c.PreRunE = nil, nil
 		c.RunE = func(*cobra.Command, []string) error { return nil }
 	})

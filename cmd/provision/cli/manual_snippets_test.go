@@ -16,6 +16,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/support/userdocs"
 )
@@ -186,7 +187,7 @@ func validateSnippet(t *testing.T, configuration, node string) error {
 		args = append(args, "--no-exec")
 	}
 	r := provision(t, args...)
-	if r.status == exitDone {
+	if r.status == session.ExitDone {
 		return nil
 	}
 	out := r.out + r.err

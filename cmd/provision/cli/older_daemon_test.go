@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/api/client"
 )
@@ -56,13 +57,13 @@ func TestACommandSaysThatAnOlderDaemonIsToBeUpdated(t *testing.T) {
 	flags := []string{"--config", os.DevNull, "--server", url}
 
 	r := provision(t, append([]string{"status"}, flags...)...)
-	for _, want := range []string{"the daemon is older than this command; update the daemon", "v0.0.7", "has the version " + buildVersion()} {
-		if r.status != exitFailed || !strings.Contains(r.err, want) {
+	for _, want := range []string{"the daemon is older than this command; update the daemon", "v0.0.7", "has the version " + session.BuildVersion()} {
+		if r.status != session.ExitFailed || !strings.Contains(r.err, want) {
 			t.Errorf("status %d, and %q is not in:\n%s", r.status, want, r.err)
 		}
 	}
 
-	if r := provision(t, append([]string{"healthz"}, flags...)...); r.status != exitDone {
+	if r := provision(t, append([]string{"healthz"}, flags...)...); r.status != session.ExitDone {
 		t.Errorf("healthz has the status %d: %s", r.status, r.err)
 	}
 }

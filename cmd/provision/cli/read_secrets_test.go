@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 )
 
 func TestI25EveryFlagThatNamesACredentialIsKeptOutOfGit(t *testing.T) {
@@ -26,7 +28,7 @@ func TestI25EveryFlagThatNamesACredentialIsKeptOutOfGit(t *testing.T) {
 		})
 	}
 
-	if got := slices.Sorted(maps.Keys(found)); !slices.Equal(got, credentialFlags) {
-		t.Errorf("the flags with a credential are %q, and credentialFlags has %q", got, credentialFlags)
+	if got := slices.Sorted(maps.Keys(found)); !slices.Equal(got, session.CredentialFlags) {
+		t.Errorf("the flags with a credential are %q, and credentialFlags has %q", got, session.CredentialFlags)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/e2e/support/userdocs"
 )
 
@@ -23,7 +24,7 @@ import (
 const referenceDir = "../../../docs/reference/cli"
 
 func testRoot() *cobra.Command {
-	return rootCommand(&app{in: strings.NewReader(""), out: io.Discard, errOut: io.Discard})
+	return rootCommand(&session.App{In: strings.NewReader(""), Out: io.Discard, ErrOut: io.Discard})
 }
 
 func TestTheReferenceOfTheCommandLineIsThatOfTheProgram(t *testing.T) {
@@ -112,13 +113,13 @@ Flags override the environment, which overrides [provision.yaml](../../reference
 func referenceSection(c *cobra.Command) string {
 	level := strings.Repeat("#", min(len(strings.Fields(c.CommandPath())), 3))
 	text := fmt.Sprintf("\n%s %s\n\n%s.\n", level, c.CommandPath(), c.Short)
-	if c.DisableFlagsInUseLine = true; !isGroup(c) {
+	if c.DisableFlagsInUseLine = true; !session.IsGroup(c) {
 		text += "\n```\n" + c.UseLine() + "\n```\n"
 	}
 	if long := strings.TrimSpace(strings.TrimPrefix(c.Long, c.Short+".")); long != "" {
 		text += "\n" + long + "\n"
 	}
-	if c.Example != "" && !isGroup(c) {
+	if c.Example != "" && !session.IsGroup(c) {
 		text += "\n```\n" + strings.ReplaceAll(strings.TrimSpace(c.Example), "\n  ", "\n") + "\n```\n"
 	}
 	own := pflag.NewFlagSet("", pflag.ContinueOnError)
@@ -129,7 +130,7 @@ func referenceSection(c *cobra.Command) string {
 		case c.Root().PersistentFlags().Lookup(f.Name) == nil:
 			own.AddFlag(f)
 		case f.Name == "output":
-			shared = append(shared, "`-o "+strings.Join(ruleOf(pathBelow(c)).formats, "|")+"`")
+			shared = append(shared, "`-o "+strings.Join(session.RuleOf(session.PathBelow(c)).Formats, "|")+"`")
 		default:
 			shared = append(shared, "`--"+f.Name+"`")
 		}
@@ -152,14 +153,14 @@ func flagBlock(flags *pflag.FlagSet) string {
 func TestEveryCommandHasAnExampleAndItsExitStatuses(t *testing.T) {
 	t.Parallel()
 	for _, c := range documented(testRoot()) {
-		if strings.HasPrefix(pathBelow(c), "completion") {
+		if strings.HasPrefix(session.PathBelow(c), "completion") {
 			continue // cobra writes its texts, and the examples are in them
 		}
 		if c.Example == "" {
 			t.Errorf("%s has no Example", c.CommandPath())
 		}
-		if !isGroup(c) && !strings.Contains(c.Long, exitHeading) {
-			t.Errorf("%s does not explain its exit statuses: end its Long text with %q and what they mean", c.CommandPath(), exitHeading)
+		if !session.IsGroup(c) && !strings.Contains(c.Long, session.ExitHeading) {
+			t.Errorf("%s does not explain its exit statuses: end its Long text with %q and what they mean", c.CommandPath(), session.ExitHeading)
 		}
 		c.Flags().VisitAll(func(f *pflag.Flag) {
 			if f.Usage == "" {

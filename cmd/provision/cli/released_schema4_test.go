@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -16,8 +17,8 @@ import (
 func TestAReleasedStateOfSchema4AndItsBackupOpenWhole(t *testing.T) {
 	t.Parallel()
 	for _, state := range unpackReleasedStates(t, "schema-4") {
-		state.runCommand(t, "state", "check").says(t, exitDone)
-		state.runCommand(t, "hold").says(t, exitDone, "node-06", "a disk is being replaced")
+		state.runCommand(t, "state", "check").says(t, session.ExitDone)
+		state.runCommand(t, "hold").says(t, session.ExitDone, "node-06", "a disk is being replaced")
 		var history []json.RawMessage
 		state.decodeOutput(t, &history, "history")
 		want := map[string]string{"node-01": "Ready", "node-02": "Held", "node-03": "Ready", "node-04": "Upgraded", "node-05": "Ready", "node-06": "Ready"}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
@@ -21,19 +23,19 @@ type releasedState string
 func unpackReleasedStates(t *testing.T, sample string) []releasedState {
 	t.Helper()
 	dir := t.TempDir()
-	unpackReleased(t, "state-"+sample+".tar.gz", dir)
-	unpackReleased(t, "nodes-"+sample+".tar.gz", dir)
-	backup, err := io.ReadAll(releasedFile(t, sample+".backup.gz"))
+	clitest.UnpackArchive(t, releasedSamples+"state-"+sample+".tar.gz", dir)
+	clitest.UnpackArchive(t, releasedSamples+"nodes-"+sample+".tar.gz", dir)
+	backup, err := io.ReadAll(clitest.OpenGzip(t, releasedSamples+sample+".backup.gz"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	writeFile(t, filepath.Join(dir, "backup"), string(backup))
-	writeFile(t, filepath.Join(dir, "provision.yaml"), `admin: {listen: none}
+	clitest.WriteFile(t, filepath.Join(dir, "backup"), string(backup))
+	clitest.WriteFile(t, filepath.Join(dir, "provision.yaml"), `admin: {listen: none}
 inventory: nodes
 backup: {recipients: [age123jfg3yedllv3gsfdsupg44688h2hstttjavhy0u3lg045ld4dtqptagnm], folder: backups}
 `)
 	restored := releasedState(filepath.Join(dir, "restored"))
-	restored.runCommand(t, "state", "restore", filepath.Join(dir, "backup")).says(t, exitDone)
+	restored.runCommand(t, "state", "restore", filepath.Join(dir, "backup")).says(t, session.ExitDone)
 	return []releasedState{releasedState(filepath.Join(dir, "state")), restored}
 }
 
@@ -72,10 +74,10 @@ func TestReleasedStatesOfSchema5AndTheirBackupsOpenWhole(t *testing.T) {
 		t.Run(sample, func(t *testing.T) {
 			t.Parallel()
 			for _, state := range unpackReleasedStates(t, sample) {
-				state.runCommand(t, "state", "check").says(t, exitDone)
-				state.runCommand(t, "hold").says(t, exitDone, "node-05", "a fan is being replaced")
-				state.runCommand(t, "status").says(t, exitDone, "a switch is being replaced")
-				state.runCommand(t, "history", "-o", "json").says(t, exitDone, "DATA0004-1")
+				state.runCommand(t, "state", "check").says(t, session.ExitDone)
+				state.runCommand(t, "hold").says(t, session.ExitDone, "node-05", "a fan is being replaced")
+				state.runCommand(t, "status").says(t, session.ExitDone, "a switch is being replaced")
+				state.runCommand(t, "history", "-o", "json").says(t, session.ExitDone, "DATA0004-1")
 
 				want := map[string]string{"node-01": "Ready", "node-02": "Ready", "node-03": "Ready", "node-04": "Ready", "node-05": "Ready"}
 				if diff := cmp.Diff(want, state.listInstalled(t)); diff != "" {
@@ -105,7 +107,7 @@ func TestAReleasedStateKeepsAnUnfinishedRemovalWithItsFlags(t *testing.T) {
 	t.Parallel()
 	for sample, wantEvents := range map[string]int{"schema-5-requests": 114, "schema-5-open-jobs": 106, "schema-5-last-boots": 113} {
 		for _, state := range unpackReleasedStates(t, sample) {
-			state.runCommand(t, "status").says(t, exitDone, "remove node-04", "--accept-dhcp", "--to-maintenance")
+			state.runCommand(t, "status").says(t, session.ExitDone, "remove node-04", "--accept-dhcp", "--to-maintenance")
 			if events := strings.Count(state.runCommand(t, "events", "-o", "json").out, "\n"); events < wantEvents {
 				t.Errorf("%s has %d of %d events", state, events, wantEvents)
 			}

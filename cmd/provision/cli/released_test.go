@@ -1,11 +1,8 @@
 package cli
 
 import (
-	"archive/tar"
 	"bytes"
-	"compress/gzip"
 	"encoding/json"
-	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -13,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/state/machines"
@@ -26,7 +25,7 @@ import (
 
 func releasedLines(t *testing.T, name string) []string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("testdata/released", name))
+	text, err := os.ReadFile(releasedSamples + name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,64 +81,26 @@ func TestReleasedKeysAndRoutesAreThere(t *testing.T) {
 	}
 }
 
-// unpackReleased unpacks an archive of testdata/released into a folder.
-func unpackReleased(t *testing.T, name, dir string) {
-	t.Helper()
-	archive := tar.NewReader(releasedFile(t, name))
-	for {
-		header, err := archive.Next()
-		if errors.Is(err, io.EOF) {
-			return
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		path := filepath.Join(dir, filepath.Clean("/"+header.Name))
-		if header.Typeflag == tar.TypeDir {
-			continue
-		}
-		content, err := io.ReadAll(archive)
-		write := func() error { return os.WriteFile(path, content, 0o600) }
-		if header.Typeflag == tar.TypeSymlink {
-			write = func() error { return os.Symlink(header.Linkname, path) }
-		}
-		if err := errors.Join(err, os.MkdirAll(filepath.Dir(path), 0o700), write()); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
-func releasedFile(t *testing.T, name string) io.Reader {
-	t.Helper()
-	packed, err := os.ReadFile(filepath.Join("testdata/released", name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	unpacked, err := gzip.NewReader(bytes.NewReader(packed))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return unpacked
-}
+const releasedSamples = "testdata/released/"
 
 func TestAReleasedStateOpensWhole(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	unpackReleased(t, "state-schema-3.tar.gz", dir)
-	unpackReleased(t, "nodes.tar.gz", dir)
-	backup, err := io.ReadAll(releasedFile(t, "schema-3.backup.gz"))
+	clitest.UnpackArchive(t, releasedSamples+"state-schema-3.tar.gz", dir)
+	clitest.UnpackArchive(t, releasedSamples+"nodes.tar.gz", dir)
+	backup, err := io.ReadAll(clitest.OpenGzip(t, releasedSamples+"schema-3.backup.gz"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	writeFile(t, filepath.Join(dir, "schema-3.backup"), string(backup))
-	writeFile(t, filepath.Join(dir, "provision.yaml"), "admin: {listen: none}\ninventory: nodes\n")
+	clitest.WriteFile(t, filepath.Join(dir, "schema-3.backup"), string(backup))
+	clitest.WriteFile(t, filepath.Join(dir, "provision.yaml"), "admin: {listen: none}\ninventory: nodes\n")
 	on := func(state string, args ...string) result {
 		t.Helper()
 		return provision(t, append(args, "--config", filepath.Join(dir, "provision.yaml"), "--state", filepath.Join(dir, state))...)
 	}
 	whole := func(t *testing.T, state string) {
 		t.Helper()
-		if r := on(state, "state", "check"); r.status != exitDone {
+		if r := on(state, "state", "check"); r.status != session.ExitDone {
 			t.Errorf("state check: status %d\n%s%s", r.status, r.out, r.err)
 		}
 		if r := on(state, "status", "-o", "json"); strings.Count(r.out, `"Ready"`) < 6 {
@@ -153,7 +114,7 @@ func TestAReleasedStateOpensWhole(t *testing.T) {
 		}
 	}
 	whole(t, "state") // the old state can be read as it is
-	if r := on("again", "state", "restore", filepath.Join(dir, "schema-3.backup")); r.status != exitDone {
+	if r := on("again", "state", "restore", filepath.Join(dir, "schema-3.backup")); r.status != session.ExitDone {
 		t.Fatalf("restore: status %d\n%s", r.status, r.err)
 	}
 	whole(t, "again")

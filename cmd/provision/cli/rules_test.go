@@ -9,19 +9,22 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 )
 
 // leaves returns the commands that do something.
 func leaves(root *cobra.Command) []*cobra.Command {
-	return slices.DeleteFunc(documented(root), isGroup)
+	return slices.DeleteFunc(documented(root), session.IsGroup)
 }
 
 func TestEveryNeedBelongsToARule(t *testing.T) {
 	t.Parallel()
 
-	for need, paths := range commandsByNeed {
+	for need, paths := range session.CommandsByNeed {
 		for _, path := range paths {
-			if _, found := rules[path]; !found || ruleOf(path).needs != need {
+			if _, found := session.Rules[path]; !found || session.RuleOf(path).Needs != need {
 				t.Errorf("%q has no rule of its own, or two needs", path)
 			}
 		}
@@ -35,7 +38,7 @@ func TestEveryCommandHasARuleAndOneTopic(t *testing.T) {
 		if c.Parent() != root {
 			continue
 		}
-		if _, found := rules[c.Name()]; !found {
+		if _, found := session.Rules[c.Name()]; !found {
 			t.Errorf("%s has no line in rules", c.CommandPath())
 		}
 		if n := strings.Count(help, " "+c.Short+"\n"); n != 1 {
@@ -54,10 +57,10 @@ func TestTheHelpShowsOnlyTheSharedFlagsThatWork(t *testing.T) {
 		return names
 	}
 	for _, c := range leaves(testRoot()) {
-		names := listed(pathBelow(c))
-		for _, flag := range selectionFlags {
+		names := listed(session.PathBelow(c))
+		for _, flag := range session.SelectionFlags {
 			c.Flags().Lookup(flag).Changed = true
-			if err := refuseIdle(c); slices.Contains(names, flag) && err != nil {
+			if err := session.RefuseIdle(c); slices.Contains(names, flag) && err != nil {
 				t.Errorf("the help of %s lists --%s: %v", c.CommandPath(), flag, err)
 			}
 			c.Flags().Lookup(flag).Changed = false
@@ -84,27 +87,27 @@ func TestTheHelpShowsOnlyTheSharedFlagsThatWork(t *testing.T) {
 // selectionOf returns the cluster and the nodes that a command line gives to its command.
 func selectionOf(t *testing.T, inventory string, args ...string) (cluster, nodes string) {
 	t.Helper()
-	a := &app{}
+	a := &session.App{}
 	root := rootCommand(a)
 	c, _, err := root.Find(args)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c.RunE, c.Args = func(*cobra.Command, []string) error { return nil }, cobra.NoArgs
-	a.addArgument(c, ruleOf(pathBelow(c)))
+	a.AddArgument(c, session.RuleOf(session.PathBelow(c)))
 	root.SetArgs(append(args, "--inventory", inventory))
 	if err := root.ExecuteContext(t.Context()); err != nil {
 		t.Errorf("%v: %v", args, err)
 	}
-	return c.Flags().Lookup("cluster").Value.String(), a.flags.nodes
+	return c.Flags().Lookup("cluster").Value.String(), a.Flags.Nodes
 }
 
 func TestEveryCommandTakesItsClusterAndNodesAsFlagOrArgument(t *testing.T) {
 	t.Parallel()
 	dir := completionInventory(t)
 	for _, c := range leaves(testRoot()) {
-		path, r := strings.Fields(pathBelow(c)), ruleOf(pathBelow(c))
-		if len(r.selects) == 0 || pathBelow(c) == "inventory import" { // its argument is a file
+		path, r := strings.Fields(session.PathBelow(c)), session.RuleOf(session.PathBelow(c))
+		if len(r.Selects) == 0 || session.PathBelow(c) == "inventory import" { // its argument is a file
 			continue
 		}
 		var ways [][]string
@@ -116,11 +119,11 @@ func TestEveryCommandTakesItsClusterAndNodesAsFlagOrArgument(t *testing.T) {
 				}
 			}
 		}
-		if r.argument == aCluster || r.argument == clusterOrNodes {
+		if r.Argument == session.ACluster || r.Argument == session.ClusterOrNodes {
 			ways, wantCluster, wantNodes = [][]string{{"k8s-prod"}, {"--cluster", "k8s-prod"}}, "k8s-prod", ""
 			check()
 		}
-		if r.argument != aCluster {
+		if r.Argument != session.ACluster {
 			ways, wantCluster, wantNodes = [][]string{{"db-01"}, {"--node", "db-01"}, {"-n", "db-01"}}, "", "db-01"
 			check()
 		}
@@ -131,24 +134,24 @@ func TestTheClusterFollowsFromTheNodesOrIsTheOnlyOne(t *testing.T) {
 	t.Parallel()
 	several, one := completionInventory(t), "../../../docs/examples/nodes"
 	for _, tt := range []struct {
-		given flags
+		given session.Flags
 		want  string // "" for an error
 	}{
-		{flags{inventory: one}, "k8s-prod"},
-		{flags{inventory: one, yes: true}, ""},
-		{flags{inventory: one, yes: true, selector: "role=controlplane"}, ""},
-		{flags{inventory: one, yes: true, dryRun: true}, "k8s-prod"},
-		{flags{inventory: one, yes: true, nodes: "node-01"}, "k8s-prod"},
-		{flags{inventory: several}, ""},
-		{flags{inventory: several, nodes: "node-01"}, ""},
-		{flags{inventory: several, nodes: "db-01,node-09"}, ""},
-		{flags{inventory: several, nodes: "k8s-dev/node-01"}, "k8s-dev"},
-		{flags{inventory: several, nodes: "node-09"}, "k8s-edge"},
-		{flags{inventory: t.TempDir()}, ""},
+		{session.Flags{Inventory: one}, "k8s-prod"},
+		{session.Flags{Inventory: one, Yes: true}, ""},
+		{session.Flags{Inventory: one, Yes: true, Selector: "role=controlplane"}, ""},
+		{session.Flags{Inventory: one, Yes: true, DryRun: true}, "k8s-prod"},
+		{session.Flags{Inventory: one, Yes: true, Nodes: "node-01"}, "k8s-prod"},
+		{session.Flags{Inventory: several}, ""},
+		{session.Flags{Inventory: several, Nodes: "node-01"}, ""},
+		{session.Flags{Inventory: several, Nodes: "db-01,node-09"}, ""},
+		{session.Flags{Inventory: several, Nodes: "k8s-dev/node-01"}, "k8s-dev"},
+		{session.Flags{Inventory: several, Nodes: "node-09"}, "k8s-edge"},
+		{session.Flags{Inventory: t.TempDir()}, ""},
 	} {
-		a := &app{flags: tt.given}
-		if err := a.needCluster(t.Context()); a.flags.cluster != tt.want || (err != nil) != (tt.want == "") {
-			t.Errorf("%+v: cluster %q, error %v; want %q", tt.given, a.flags.cluster, err, tt.want)
+		a := &session.App{Flags: tt.given}
+		if err := a.NeedCluster(t.Context()); a.Flags.Cluster != tt.want || (err != nil) != (tt.want == "") {
+			t.Errorf("%+v: cluster %q, error %v; want %q", tt.given, a.Flags.Cluster, err, tt.want)
 		}
 	}
 }
@@ -156,16 +159,16 @@ func TestTheClusterFollowsFromTheNodesOrIsTheOnlyOne(t *testing.T) {
 func TestANameOfAClusterAndANodeNeedsItsFlag(t *testing.T) {
 	t.Parallel()
 	dir := completionInventory(t)
-	writeFile(t, filepath.Join(dir, "k8s-prod/k8s-dev.yaml"), "serial: S9\n")
-	provision(t, "bmc", "power", "off", "k8s-dev", "--inventory", dir).says(t, exitUsage, "--cluster k8s-dev or --node k8s-dev")
+	clitest.WriteFile(t, filepath.Join(dir, "k8s-prod/k8s-dev.yaml"), "serial: S9\n")
+	provision(t, "bmc", "power", "off", "k8s-dev", "--inventory", dir).says(t, session.ExitUsage, "--cluster k8s-dev or --node k8s-dev")
 }
 
 func TestEveryCommandHasTheSharedFormatsAndRefusesOthers(t *testing.T) {
 	t.Parallel()
 	for _, c := range leaves(testRoot()) {
 		for format, known := range map[string]bool{"table": true, "json": true, "yaml": true, "xml": false} {
-			a := &app{rule: ruleOf(pathBelow(c)), flags: flags{output: format}}
-			if err := a.checkOutput(); (err == nil) != known {
+			a := &session.App{Rule: session.RuleOf(session.PathBelow(c)), Flags: session.Flags{Output: format}}
+			if err := a.CheckOutput(); (err == nil) != known {
 				t.Errorf("%s -o %s: %v", c.CommandPath(), format, err)
 			}
 		}

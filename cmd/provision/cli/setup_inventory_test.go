@@ -8,7 +8,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/e2e/support/clitest"
+	"github.com/talos-provision/provision/inventory"
 )
 
 // enterReferenceInventory changes to a directory that has nothing but an inventory without BMCs.
@@ -28,8 +31,8 @@ func readInventoryFiles(t *testing.T) map[string]string {
 	t.Helper()
 	texts := map[string]string{}
 	err := filepath.WalkDir("nodes", func(path string, _ os.DirEntry, err error) error {
-		if isRegular(path) {
-			texts[path] = textOf(t, path)
+		if session.IsRegular(path) {
+			texts[path] = clitest.ReadFile(t, path)
 		}
 		return err
 	})
@@ -57,9 +60,9 @@ func TestInitLeavesAnExistingInventoryAsItIs(t *testing.T) {
 			if err := os.Rename("nodes/_defaults.yaml", defaults); err != nil {
 				t.Fatal(err)
 			}
-			writeFile(t, defaults, textOf(t, defaults)+tt.added)
+			clitest.WriteFile(t, defaults, clitest.ReadFile(t, defaults)+tt.added)
 			before := readInventoryFiles(t)
-			provision(t, "init", "--no-doctor", "--interface", "lo").says(t, exitDone, "Next: "+tt.next+"\n")
+			provision(t, "init", "--no-doctor", "--interface", "lo").says(t, session.ExitDone, "Next: "+tt.next+"\n")
 			if diff := cmp.Diff(before, readInventoryFiles(t)); diff != "" {
 				t.Errorf("the inventory (-before +after):\n%s", diff)
 			}
@@ -74,16 +77,16 @@ func TestInitLeavesAnExistingInventoryAsItIs(t *testing.T) {
 func TestInitPrintsTheCredentialsThatNodesWithABMCLack(t *testing.T) {
 	enterReferenceInventory(t)
 	const node = "nodes/k8s-dev/node-01.yaml"
-	writeFile(t, node, textOf(t, node)+"bmc: {address: 127.80.128.1}\n")
+	clitest.WriteFile(t, node, clitest.ReadFile(t, node)+"bmc: {address: 127.80.128.1}\n")
 	r := provision(t, "init", "--no-doctor", "--interface", "lo", "--bmc-username", "op")
 	_, block, _ := strings.Cut(r.out, "nodes/_defaults.yaml:\n")
 	block, _, _ = strings.Cut(block, "Next:")
-	writeFile(t, "nodes/_defaults.yaml", textOf(t, "nodes/_defaults.yaml")+block)
-	found, err := readExistingInventory("nodes")
+	clitest.WriteFile(t, "nodes/_defaults.yaml", clitest.ReadFile(t, "nodes/_defaults.yaml")+block)
+	found, _, err := inventory.Load("nodes")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b := found.nodes[0].BMC; b.Username != "op" || b.PasswordEnv != "BMC_PASSWORD" {
+	if b := found.Nodes[0].BMC; b.Username != "op" || b.PasswordEnv != "BMC_PASSWORD" {
 		t.Errorf("the node has %+v after:\n%s", b, r.out)
 	}
 }
@@ -94,11 +97,11 @@ func TestTheFirstErrorWithoutSettingsNamesInit(t *testing.T) {
 		t.Skip("this host has settings in " + file)
 	}
 	const remedy = "`provision init`"
-	provision(t, "--cluster", "k8s-dev", "--yes").says(t, exitUsage, "`provision init --cluster k8s-dev`")
-	provision(t, "serve").says(t, exitUsage, remedy)
-	provision(t, "doctor").says(t, exitFailed, remedy)
+	provision(t, "--cluster", "k8s-dev", "--yes").says(t, session.ExitUsage, "`provision init --cluster k8s-dev`")
+	provision(t, "serve").says(t, session.ExitUsage, remedy)
+	provision(t, "doctor").says(t, session.ExitFailed, remedy)
 
-	writeFile(t, settings.DefaultFile, "site: main\n")
+	clitest.WriteFile(t, settings.DefaultFile, "site: main\n")
 	if r := provision(t, "serve"); strings.Contains(r.err, remedy) {
 		t.Errorf("init would refuse to replace the settings: %s", r.err)
 	}

@@ -8,7 +8,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -32,12 +34,12 @@ func TestInitWritesFilesThatTheProgramTakes(t *testing.T) {
 			file := filepath.Join(dir, "provision.yaml")
 			args := append([]string{"init", "--no-doctor", "--sops=false", "--config", file}, tt.args...)
 			r := provisionAt(t, strings.NewReader(tt.typed), tt.typed != "", args...)
-			r.says(t, exitDone, "wrote "+file, "Next: provision inventory discover "+tt.next)
+			r.says(t, session.ExitDone, "wrote "+file, "Next: provision inventory discover "+tt.next)
 			if strings.Contains(r.out+r.err, "s3cret") {
 				t.Errorf("the output contains the password (I9):\n%s%s", r.out, r.err)
 			}
-			a := &app{flags: flags{config: file}}
-			c, err := a.loadConfig()
+			a := &session.App{Flags: session.Flags{Config: file}}
+			c, err := a.LoadConfig()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -45,7 +47,7 @@ func TestInitWritesFilesThatTheProgramTakes(t *testing.T) {
 				t.Errorf("the configuration is %+v", c)
 			}
 			cluster := strings.Fields(tt.next)[1]
-			writeFile(t, filepath.Join(dir, "nodes", cluster, "node-01.yaml"), "install: true\nserial: S1\nbmc: {address: 127.80.128.1}\n")
+			clitest.WriteFile(t, filepath.Join(dir, "nodes", cluster, "node-01.yaml"), "install: true\nserial: S1\nbmc: {address: 127.80.128.1}\n")
 			tree, findings, err := inventory.Load(c.Inventory)
 			if err != nil || len(findings) > 0 {
 				t.Fatalf("%v, findings %v", err, findings)
@@ -57,7 +59,7 @@ func TestInitWritesFilesThatTheProgramTakes(t *testing.T) {
 			if name != "a proxy" && len(c.DHCP.Subnets[0].DNS) != 2 {
 				t.Errorf("DHCP names the DNS servers %v", c.DHCP.Subnets[0].DNS)
 			}
-			if ignored := textOf(t, filepath.Join(dir, ".gitignore")); strings.Contains(ignored, "/bmc-password\n") != (tt.typed != "") {
+			if ignored := clitest.ReadFile(t, filepath.Join(dir, ".gitignore")); strings.Contains(ignored, "/bmc-password\n") != (tt.typed != "") {
 				t.Errorf("git ignores %q", ignored)
 			}
 			want := inventory.BMC{Address: "127.80.128.1", Username: "op: 1", PasswordEnv: "BMC_PASSWORD"}
@@ -67,16 +69,16 @@ func TestInitWritesFilesThatTheProgramTakes(t *testing.T) {
 			if tt.typed != "" {
 				want.PasswordEnv, want.PasswordFile = "", filepath.Join(dir, "bmc-password")
 				info, err := os.Stat(want.PasswordFile)
-				if err != nil || info.Mode().Perm() != 0o600 || textOf(t, want.PasswordFile) != "s3cret: word\n" {
+				if err != nil || info.Mode().Perm() != 0o600 || clitest.ReadFile(t, want.PasswordFile) != "s3cret: word\n" {
 					t.Errorf("the password's file: %v, %v", info, err)
 				}
 			}
 			if diff := cmp.Diff(want, tree.Nodes[0].BMC); diff != "" {
 				t.Errorf("the account of the BMCs (-want +got):\n%s", diff)
 			}
-			before := textOf(t, file)
-			provisionAt(t, strings.NewReader(tt.typed), tt.typed != "", args...).says(t, exitRefused, file)
-			if textOf(t, file) != before {
+			before := clitest.ReadFile(t, file)
+			provisionAt(t, strings.NewReader(tt.typed), tt.typed != "", args...).says(t, session.ExitRefused, file)
+			if clitest.ReadFile(t, file) != before {
 				t.Error("the second run changed the file")
 			}
 		})
@@ -86,8 +88,8 @@ func TestInitWritesFilesThatTheProgramTakes(t *testing.T) {
 func TestInitMakesNoFolderForItsConfiguration(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "mistyped")
-	provision(t, "init", "--no-doctor", "--interface", "lo", "--config", filepath.Join(dir, "provision.yaml")).says(t, exitUsage, dir, "does not exist")
-	if exists(dir) {
+	provision(t, "init", "--no-doctor", "--interface", "lo", "--config", filepath.Join(dir, "provision.yaml")).says(t, session.ExitUsage, dir, "does not exist")
+	if session.Exists(dir) {
 		t.Error("the folder was made")
 	}
 }
@@ -107,7 +109,7 @@ func TestInitSaysWhichAnswerCannotBe(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			file := filepath.Join(t.TempDir(), "provision.yaml")
-			provision(t, append([]string{"init", "--no-doctor", "--config", file}, tt.args...)...).says(t, exitUsage, tt.says)
+			provision(t, append([]string{"init", "--no-doctor", "--config", file}, tt.args...)...).says(t, session.ExitUsage, tt.says)
 			if _, err := os.Stat(file); err == nil {
 				t.Error("a file was written")
 			}

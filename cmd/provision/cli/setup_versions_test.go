@@ -7,6 +7,8 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/gendata"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -18,21 +20,21 @@ func TestEachClusterOfANewInventoryHasItsOwnTalosVersion(t *testing.T) {
 	nodes := filepath.Join(dir, "nodes")
 	run := func(args ...string) {
 		t.Helper()
-		provision(t, append(args, "--config", filepath.Join(dir, "provision.yaml"))...).says(t, exitDone)
+		provision(t, append(args, "--config", filepath.Join(dir, "provision.yaml"))...).says(t, session.ExitDone)
 	}
 	addNode := func(cluster, text string) {
 		t.Helper()
 		if err := os.MkdirAll(filepath.Join(nodes, cluster), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		writeFile(t, filepath.Join(nodes, cluster, cluster+"-1.yaml"), "install: true\n"+text)
+		clitest.WriteFile(t, filepath.Join(nodes, cluster, cluster+"-1.yaml"), "install: true\n"+text)
 	}
 
 	run("init", "--no-doctor", "--sops=false", "--interface", "lo", "--other-dhcp", "yes", "--cluster", "first")
 	addNode("first", "serial: QK7001\n")
 
 	table := filepath.Join(dir, "racks.csv")
-	writeFile(t, table, "Hostname,Service Tag\nsilo-1,QK7002\n")
+	clitest.WriteFile(t, table, "Hostname,Service Tag\nsilo-1,QK7002\n")
 	run("inventory", "import", table, "--cluster", "imported", "--install", "--write")
 
 	addNode("typed", "mac: 0c:c4:7a:00:00:01\n")

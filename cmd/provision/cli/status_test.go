@@ -1,36 +1,16 @@
 package cli
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/provisioner/state/store"
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 )
-
-func TestStatusWatchesForNodesOfWhichThereIsNews(t *testing.T) {
-	t.Parallel()
-	node := func(name, state, message string) heldNode {
-		return heldNode{Node: store.Node{Cluster: "a", Name: name, State: state, Message: message}}
-	}
-	before := []heldNode{node("n1", "Booting", "kernel"), node("n2", "Booting", "kernel")}
-	held := node("n2", "Booting", "kernel")
-	held.Hold = &store.Hold{Cluster: "a", Node: "n2", Reason: "fans"}
-	now := []heldNode{node("n1", "Booting", "kernel"), held, node("n3", "Pending", "")}
-	news := changedNodes(before, now)
-	names := make([]string, 0, len(news))
-	for _, n := range news {
-		names = append(names, n.Name)
-	}
-	if !slices.Equal(names, []string{"n2", "n3"}) {
-		t.Errorf("news of %v, want n2, which is held, and n3, which is new", names)
-	}
-}
 
 func TestTheVersionIsAFlagToo(t *testing.T) {
 	t.Parallel()
 	flag, command := provision(t, "--version"), provision(t, "version")
-	if flag.out != command.out || !strings.HasPrefix(flag.out, "provision ") || flag.status != exitDone {
+	if flag.out != command.out || !strings.HasPrefix(flag.out, "provision ") || flag.status != session.ExitDone {
 		t.Errorf("--version says %q with status %d, the command %q", flag.out, flag.status, command.out)
 	}
 }

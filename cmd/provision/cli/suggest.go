@@ -9,14 +9,15 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/inventory"
 )
 
 // suggest adds the most likely correction to the errors about commands, arguments and flags, for root and all
 // commands below it.
-func (a *app) suggest(root *cobra.Command) {
+func suggest(a *session.App, root *cobra.Command) {
 	root.SetFlagErrorFunc(flagError)
-	eachCommand(root, func(c *cobra.Command) {
+	session.EachCommand(root, func(c *cobra.Command) {
 		check := c.Args
 		if check == nil {
 			return
@@ -26,26 +27,26 @@ func (a *app) suggest(root *cobra.Command) {
 			switch {
 			case err == nil:
 				return nil
-			case len(args) > 0 && c.HasAvailableSubCommands() && (isGroup(c) || nearestCommand(c, args[0]) != ""):
-				return a.unknownCommand(c, args[0])
+			case len(args) > 0 && c.HasAvailableSubCommands() && (session.IsGroup(c) || nearestCommand(c, args[0]) != ""):
+				return unknownCommand(a, c, args[0])
 			case len(args) > 0 && check(c, nil) == nil && check(c, args[:1]) != nil:
-				return usageError("%q takes no arguments, but was given %q: see `%s --help`", c.CommandPath(), args[0], c.CommandPath())
+				return session.UsageError("%q takes no arguments, but was given %q: see `%s --help`", c.CommandPath(), args[0], c.CommandPath())
 			}
-			return usageError("%s %v; usage: %s", pathBelow(c), err, c.UseLine())
+			return session.UsageError("%s %v; usage: %s", session.PathBelow(c), err, c.UseLine())
 		}
 	})
 }
 
 // unknownCommand returns the error for a word that is not a command below c.
-func (a *app) unknownCommand(c *cobra.Command, word string) error {
+func unknownCommand(a *session.App, c *cobra.Command, word string) error {
 	message := fmt.Sprintf("unknown command %q for %q", word, c.CommandPath())
 	if near := nearestCommand(c, word); near != "" {
-		return usageError("%s: did you mean `%s`?", message, near)
+		return session.UsageError("%s: did you mean `%s`?", message, near)
 	}
-	if flag := a.selectingFlag(word); flag != "" && !c.HasParent() {
-		return usageError("%s: did you mean `provision install %s`?", message, flag)
+	if flag := selectingFlag(a, word); flag != "" && !c.HasParent() {
+		return session.UsageError("%s: did you mean `provision install %s`?", message, flag)
 	}
-	return usageError("%s: `%s --help` lists the commands", message, c.CommandPath())
+	return session.UsageError("%s: `%s --help` lists the commands", message, c.CommandPath())
 }
 
 // nearestCommand returns the command that a word most likely means, or "" if there is none. It is the closest one
@@ -70,9 +71,9 @@ func nearestCommand(c *cobra.Command, word string) string {
 }
 
 // selectingFlag returns the flag that selects the cluster or node with this name, or "" if there is none.
-func (a *app) selectingFlag(word string) string {
-	names := a.names()
-	if slices.Contains(clustersOf(names), word) {
+func selectingFlag(a *session.App, word string) string {
+	names := a.Names()
+	if slices.Contains(session.ClustersOf(names), word) {
 		return "--cluster " + word
 	}
 	if slices.ContainsFunc(names, func(n inventory.Name) bool { return n.Node == word }) {
@@ -81,24 +82,11 @@ func (a *app) selectingFlag(word string) string {
 	return ""
 }
 
-// knownCluster returns an error if the inventory does not have the cluster. If the inventory cannot be read here,
-// it returns none.
-func (a *app) knownCluster(cluster string) error {
-	clusters := clustersOf(a.names())
-	if len(clusters) == 0 || slices.Contains(clusters, cluster) {
-		return nil
-	}
-	if near := inventory.Nearest(cluster, clusters); near != "" {
-		return usageError("no node is in cluster %s: did you mean %s?", cluster, near)
-	}
-	return usageError("no node is in cluster %s: `provision inventory list` shows the clusters", cluster)
-}
-
 // flagError returns the error for an unknown flag, or for a flag with a wrong value.
 func flagError(c *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) {
-		return usageError("%v; see `%s --help`", err, c.CommandPath())
+		return session.UsageError("%v; see `%s --help`", err, c.CommandPath())
 	}
 	name := unknown.GetSpecifiedName()
 	if short := unknown.GetSpecifiedShortnames(); short != "" {
@@ -111,12 +99,12 @@ func flagError(c *cobra.Command, err error) error {
 		}
 	})
 	if near := inventory.Nearest(name, names); near != "" && len(name) > 1 {
-		return usageError("%v: did you mean --%s?", err, near)
+		return session.UsageError("%v: did you mean --%s?", err, near)
 	}
 	if others := commandsWith(c.Root(), name); len(others) > 0 {
-		return usageError("%v: it is a flag of `%s`", err, strings.Join(others, "`, `"))
+		return session.UsageError("%v: it is a flag of `%s`", err, strings.Join(others, "`, `"))
 	}
-	return usageError("%v: see `%s --help`", err, c.CommandPath())
+	return session.UsageError("%v: see `%s --help`", err, c.CommandPath())
 }
 
 // commandsWith returns the first few commands that have their own flag with this name.

@@ -4,6 +4,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 )
 
 func TestMistypedWordsAreAnsweredByWhatWasMeant(t *testing.T) {
@@ -52,8 +55,8 @@ func TestMistypedWordsAreAnsweredByWhatWasMeant(t *testing.T) {
 				args = strings.Fields(line)
 			}
 			r := provision(t, args...)
-			if r.status != exitUsage || !strings.Contains(r.err, want) || r.out != "" {
-				t.Errorf("status %d, output %q, error %q; want %d and %q", r.status, r.out, r.err, exitUsage, want)
+			if r.status != session.ExitUsage || !strings.Contains(r.err, want) || r.out != "" {
+				t.Errorf("status %d, output %q, error %q; want %d and %q", r.status, r.out, r.err, session.ExitUsage, want)
 			}
 		})
 	}
@@ -64,7 +67,7 @@ func TestI9ASuggestionReadsNoSecret(t *testing.T) {
 	t.Parallel()
 	dir := completionInventory(t)
 	mark := filepath.Join(t.TempDir(), "was-run")
-	writeFile(t, filepath.Join(dir, "k8s-prod/node-02.yaml"), "bmc: {address: 10.0.0.1, passwordCommand: [touch, "+mark+"]}\n")
+	clitest.WriteFile(t, filepath.Join(dir, "k8s-prod/node-02.yaml"), "bmc: {address: 10.0.0.1, passwordCommand: [touch, "+mark+"]}\n")
 	for _, args := range [][]string{{"plan", "--cluster", "k8s-prd"}, {"nod-02"}, {"__complete", "hold", ""}, {"__complete", "status", "-l", ""}} {
 		provision(t, append([]string{"--inventory", dir}, args...)...)
 	}

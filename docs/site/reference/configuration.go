@@ -73,7 +73,7 @@ func Configuration(root string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	first, err := textConstant(filepath.Join(root, "cmd/provision/cli/setup.go"), "configTemplate")
+	first, err := textConstant(filepath.Join(root, "cmd/provision/cli/startcmd/setup.go"), "configTemplate")
 	if err != nil {
 		return nil, err
 	}

@@ -52,7 +52,7 @@ var checkName = regexp.MustCompile(`(?:\bCheck: |\bnamed\()"([a-z ]+)"|\{"([a-z 
 func doctorChecks(root string) ([]byte, error) {
 	// Glob fails only for a malformed pattern, and then no check is found.
 	own, _ := filepath.Glob(filepath.Join(root, "provisioner/setup/doctor/*.go"))
-	added, _ := filepath.Glob(filepath.Join(root, "cmd/provision/cli/*.go"))
+	added, _ := filepath.Glob(filepath.Join(root, "cmd/provision/cli/*/*.go"))
 	known, found := questions(), map[string]string{}
 	for _, file := range slices.Concat(own, added) {
 		if strings.HasSuffix(file, "_test.go") {

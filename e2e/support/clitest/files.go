@@ -116,3 +116,13 @@ func RunWithOwnStateHome(m *testing.M) int {
 	defer func() { _ = os.RemoveAll(dir) }()
 	return m.Run()
 }
+
+// WriteNested writes a file whose folder may be missing.
+func WriteNested(t *testing.T, file, text string) {
+	t.Helper()
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	WriteFile(t, file, text)
+}

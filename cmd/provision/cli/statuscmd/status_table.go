@@ -1,0 +1,164 @@
+package statuscmd
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/term"
+
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
+)
+
+// notRunYet stands for the state of a node on which no run has worked.
+const notRunYet = "not run yet"
+
+// fullStatusWidth is the narrowest terminal that gets SINCE and ATTEMPTS. On a narrower one, they would push HEALTH and
+// MESSAGE out of sight.
+const fullStatusWidth = 160
+
+// statusFormat is a table of nodes.
+type statusFormat struct {
+	heading []string
+	row     func(n heldNode, now time.Time) []string
+	uncut   bool // long lines are not cut at the width of the terminal
+}
+
+// Scripts read these tables by position, so new columns go just before MESSAGE, which is free text.
+var statusTable = statusFormat{
+	heading: []string{"CLUSTER", "NODE", "LAST JOB", "SINCE", "AGE", "ATTEMPTS", "ADDRESS", "HEALTH", "PROBED", "SYNC", "MESSAGE"},
+	row: func(n heldNode, now time.Time) []string {
+		since := "-"
+		if !n.Since.IsZero() {
+			since = n.Since.Local().Format(time.DateTime)
+		}
+		return []string{
+			n.Cluster, n.Name, n.lastJob(), since, session.Age(n.Since, now), strconv.Itoa(n.Attempts), session.OrDash(cmp.Or(n.Health.Address, n.Address)),
+			string(n.Health.Status), session.Age(n.Health.Checked, now), string(n.Sync.Status), session.OrDash(n.summary()),
+		}
+	},
+}
+
+// statusTables has the other tables, by the value of --output.
+var statusTables = map[string]statusFormat{
+	"wide": {
+		uncut: true,
+		heading: slices.Concat(statusTable.heading[:5], []string{"USUAL"}, statusTable.heading[5:7],
+			[]string{"TALOS", "MACHINE", "SERIAL", "BOARD SERIAL", "RUN"}, statusTable.heading[7:10], []string{"COMPARED", "MESSAGE"}),
+		row: func(n heldNode, now time.Time) []string {
+			row := statusTable.row(n, now)
+			machine := []string{
+				session.OrDash(cmp.Or(n.Health.TalosVersion, n.TalosVersion)), session.OrDash(strings.TrimSpace(n.Vendor + " " + n.Model)),
+				session.OrDash(n.Facts.Serial), session.OrDash(n.Facts.BoardSerial), session.OrDash(n.Run),
+			}
+			return slices.Concat(row[:5], []string{session.OrDash(usualText(n.Usual))}, row[5:7], machine, row[7:10], []string{session.Age(n.Sync.Checked, now), row[10]})
+		},
+	},
+	"name": {row: func(n heldNode, _ time.Time) []string { return []string{n.Cluster + "/" + n.Name} }},
+}
+
+// shows returns the nodes that belong in the table. -o name has those of -o json, and those on hold.
+func (f statusFormat) shows(nodes []heldNode) []heldNode {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n heldNode) bool { return f.heading == nil && n.State == "" && n.Hold == nil })
+}
+
+func (f statusFormat) print(w io.Writer, nodes []heldNode, withHeading bool) error {
+	now := time.Now()
+	rows := make([][]string, 0, len(nodes)+1)
+	if withHeading {
+		rows = append(rows, f.heading)
+	}
+	for _, n := range nodes {
+		rows = append(rows, f.row(n, now))
+	}
+	terminal := session.TerminalOf(w)
+	if terminal == nil || f.uncut {
+		return session.BareTable(w, rows)
+	}
+	// Each node has one line. A long message is cut, because it comes last.
+	width, _, err := term.GetSize(int(terminal.Fd()))
+	if err != nil || width < 2 {
+		return session.BareTable(w, rows)
+	}
+	if width < fullStatusWidth && f.heading != nil {
+		for i, row := range rows {
+			rows[i] = slices.Concat(row[:3], row[4:5], row[6:])
+		}
+	}
+	var text strings.Builder
+	if err := session.BareTable(&text, rows); err != nil {
+		return err
+	}
+	for line := range strings.Lines(text.String()) {
+		if _, err := io.WriteString(w, session.Cut(strings.TrimSuffix(line, "\n"), width)+"\n"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// printRemedies prints each remedy once, with its cause and the nodes that need it.
+func printRemedies(w io.Writer, nodes []heldNode) {
+	severalClusters := slices.ContainsFunc(nodes, func(n heldNode) bool { return n.Cluster != nodes[0].Cluster })
+	var all, stale []session.Trouble // each stale node keeps its own command
+	for _, n := range nodes {
+		name := n.Name
+		if severalClusters {
+			name = n.Cluster + "/" + n.Name
+		}
+		if n.StaleEtcd != nil { // it replaces the hints of earlier jobs, such as a power-on
+			stale = append(stale, session.Trouble{[]string{name}, n.StaleEtcd.Text(), n.StaleEtcd.Remedy()})
+			continue
+		}
+		if n.Health.Hint != "" && n.Hold == nil {
+			all = append(all, session.Trouble{[]string{name}, n.Health.Message, n.Health.Hint})
+		}
+		if n.Hint != "" {
+			all = append(all, session.Trouble{[]string{name}, cmp.Or(n.Cause, strings.ToLower(n.State)), n.Hint})
+		}
+	}
+	session.PrintTroubles(w, append(stale, session.Gather(all)...))
+}
+
+// statusPoll is how often `status --watch` looks for changes.
+const statusPoll = 2 * time.Second
+
+// watchStatus prints the nodes whose state or message has changed, until ctx ends.
+func watchStatus(ctx context.Context, s *session.Session, format statusFormat, picked func(cluster, node string) bool, shown []heldNode) error {
+	ticker := time.NewTicker(statusPoll)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil // Ctrl-C ends the watching
+		case <-ticker.C:
+		}
+		now, err := readStatus(ctx, s, picked)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case err != nil:
+			return err
+		}
+		if err := format.print(s.Out, format.shows(changedNodes(shown, now.Nodes)), false); err != nil {
+			return err
+		}
+		shown = now.Nodes
+	}
+}
+
+// changedNodes returns the nodes whose health, sync status, state, address or message is different now.
+func changedNodes(before, now []heldNode) []heldNode {
+	line := func(n heldNode) string {
+		return strings.Join([]string{n.Cluster, n.Name, string(n.Health.Status), string(n.Sync.Status), n.State, n.Address, n.summary()}, "\n")
+	}
+	known := make(map[string]bool, len(before))
+	for _, n := range before {
+		known[line(n)] = true
+	}
+	return slices.DeleteFunc(slices.Clone(now), func(n heldNode) bool { return known[line(n)] })
+}
