@@ -32,7 +32,7 @@ type vendor struct {
 	enclosureBox []string
 	// adapters are links to further collections of network adapters.
 	adapters []source
-	// progress replaces BootProgress.LastState.
+	// progress replaces bootProgress.LastState.
 	progress []source
 	// readStage returns a word that comes before progress, or "". It may be nil.
 	readStage func(context.Context, *examination) string

@@ -18,7 +18,7 @@ func readDellStatus(ctx context.Context, e *examination) string {
 	var status json.RawMessage
 	if service := linkAt(e.readManager(ctx), "Links", "Oem", "Dell", "DellLCService"); service != "" {
 		action := request{method: http.MethodPost, path: service + "/Actions/DellLCService.GetRemoteServicesAPIStatus", payload: struct{}{}}
-		_, _ = e.c.fetch(ctx, action, 1, &status) // BootProgress stands in for it
+		_, _ = e.c.fetch(ctx, action, 1, &status) // bootProgress stands in for it
 	}
 
 	e.dellStatus = new(lookup(status, "ServerStatus"))

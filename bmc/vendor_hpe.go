@@ -4,7 +4,7 @@ import "context"
 
 // hpe: the board serial is that of the printed circuit assembly. It is in Hpe on iLO 5 and later.
 // The only dump of an iLO 4 has none in Hp. The boot mode is shown, but usually cannot be written (metal-operator#606).
-// The BIOS setting UrlBootFile replaces HttpBootUri (NVIDIA libredfish#76). BootProgress always says
+// The BIOS setting UrlBootFile replaces HttpBootUri (NVIDIA libredfish#76). bootProgress always says
 // OSRunning (check_redfish#170).
 func hpe() vendor {
 	return vendor{

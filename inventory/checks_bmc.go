@@ -25,16 +25,16 @@ func checkPasswordEnv(v string) *problem {
 }
 
 func checkFingerprint(v string) *problem {
-	if _, err := DecodeFingerprint(v); err != nil {
+	if _, err := decodeFingerprint(v); err != nil {
 		return wrong(RuleInvalid, "use the SHA-256 of the certificate's public key, 64 hex digits or 44 characters of base64",
 			"%q is not a fingerprint", v)
 	}
 	return nil
 }
 
-// DecodeFingerprint reads a SHA-256 in hex, with or without colons, or in base64, with or without
+// decodeFingerprint reads a SHA-256 in hex, with or without colons, or in base64, with or without
 // padding. A prefix such as "sha256/" is allowed.
-func DecodeFingerprint(v string) ([sha256.Size]byte, error) {
+func decodeFingerprint(v string) ([sha256.Size]byte, error) {
 	sum, ok := bmcaddr.ParseFingerprint(v)
 	if !ok {
 		return [sha256.Size]byte{}, fmt.Errorf("%q is not a SHA-256: write 64 hex digits or 44 characters of base64", wording.Excerpt(v))

@@ -18,7 +18,7 @@ var ErrNoPassword = errors.New("no password is configured: specify " + waysToPas
 const waysToPassword = "bmc.passwordEnv, the name of an environment variable, bmc.passwordFile, the path of a file, or bmc.passwordCommand, a program that prints it"
 
 // Secrets are the sources of passwords. nil functions mean os.Getenv, the file system and
-// RunPasswordCommand.
+// runPasswordCommand.
 type Secrets struct {
 	Getenv   func(name string) string
 	ReadFile func(name string) ([]byte, error)
@@ -106,7 +106,7 @@ func (s Secrets) orSystem() Secrets {
 		s.ReadFile = input.Password.ReadBytes
 	}
 	if s.Run == nil {
-		s.Run = RunPasswordCommand
+		s.Run = runPasswordCommand
 	}
 	return s
 }

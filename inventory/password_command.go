@@ -13,10 +13,10 @@ import (
 // block the whole fleet.
 const passwordTimeout = 10 * time.Second
 
-// RunPasswordCommand runs a program without a shell for at most 10 seconds, and returns its
+// runPasswordCommand runs a program without a shell for at most 10 seconds, and returns its
 // standard output. Standard error is discarded, and errors do not contain the arguments, because
 // both may contain secrets (I9).
-func RunPasswordCommand(ctx context.Context, argv []string) ([]byte, error) {
+func runPasswordCommand(ctx context.Context, argv []string) ([]byte, error) {
 	return runFor(ctx, passwordTimeout, argv)
 }
 

@@ -80,7 +80,7 @@ func TestPasswordCommandIsGivenUp(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := RunPasswordCommand(ctx, []string{program}); !errors.Is(err, context.Canceled) {
+	if _, err := runPasswordCommand(ctx, []string{program}); !errors.Is(err, context.Canceled) {
 		t.Errorf("cancelled: %v", err)
 	}
 }

@@ -55,7 +55,6 @@ const (
 	RuleVLANUnused     Rule = "vlan-unused"
 	RuleNICUnlisted    Rule = "nic-unlisted"
 	RuleVLANNowhere    Rule = "vlan-without-interface"
-	RuleVLANName       Rule = "vlan-name-too-long" // never reported, because Talos shortens such a name
 	RuleBond           Rule = "invalid-bond"
 	RuleBondUnused     Rule = "bond-unused"
 	RuleVIPTaken       Rule = "vip-taken"

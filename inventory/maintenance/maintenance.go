@@ -84,9 +84,3 @@ func (p Policy) In(folder string) Policy {
 	}
 	return p
 }
-
-// Programs says whether the policy has programs run on this host.
-func (p Policy) Programs() bool {
-	return slices.ContainsFunc(p.Checks, func(c Check) bool { return len(c.Program) > 0 }) ||
-		slices.ContainsFunc(p.Hooks, func(h Hook) bool { return len(h.Before.Program) > 0 || len(h.After.Program) > 0 })
-}

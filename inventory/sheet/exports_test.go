@@ -92,7 +92,7 @@ func TestValuesAreReadAsPeopleWriteThem(t *testing.T) {
 	} {
 		want := strings.Fields(tt[2])
 		cell := `"` + strings.ReplaceAll(tt[1], `"`, `""`) + `"`
-		table, err := Read([]byte(tt[0] + ",UUID\n" + cell + ",u\n"))
+		table, err := read([]byte(tt[0] + ",UUID\n" + cell + ",u\n"))
 		if err != nil {
 			t.Errorf("%q: %v", tt, err)
 			continue

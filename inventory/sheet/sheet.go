@@ -46,8 +46,8 @@ const (
 	headingWithin = 20
 )
 
-// Read reads a table without options.
-func Read(raw []byte) (Table, error) { return Options{}.Read(raw) }
+// read reads a table without options.
+func read(raw []byte) (Table, error) { return Options{}.Read(raw) }
 
 // Read reads a table. The error names the line, or says what is wrong with the whole table.
 func (o Options) Read(raw []byte) (Table, error) {

@@ -34,7 +34,7 @@ func TestATableIsReadHoweverItWasSaved(t *testing.T) {
 		"quotes and blank lines":  "\n\"" + strings.ReplaceAll(strings.ReplaceAll(strings.TrimSuffix(comma, "\n"), ",", "\",\""), "\n", "\"\n\n\"") + "\"\n",
 		"unbreakable spaces":      strings.ReplaceAll(comma, "S1", "\u00a0S1\u00a0"),
 	} {
-		table, err := Read([]byte(text))
+		table, err := read([]byte(text))
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
@@ -65,7 +65,7 @@ func TestWhatCannotBeMeantIsToldByItsLine(t *testing.T) {
 		"name,serial\n" + strings.Repeat("a,b\n", maxRows+9):          "line 50002",
 		strings.Repeat("x", MaxBytes+1):                               "split it",
 	} {
-		if _, err := Read([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := read([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.30q: error %v, want %q", text, err, want)
 		}
 	}
@@ -95,7 +95,7 @@ func TestAQuoteThatIsNotClosedIsRefusedWithItsLine(t *testing.T) {
 		headings + "a,A,r1,\"hunter2\nb,B,r2,hunter3\n":                 "line 2: ",
 		"name;serial;\"rack;password\na;A;r1;hunter2\nb;B;r2;hunter3\n": "line 1: ",
 	} {
-		if table, err := Read([]byte(text)); err == nil || !strings.HasPrefix(err.Error(), want) || strings.Contains(err.Error(), "hunter") {
+		if table, err := read([]byte(text)); err == nil || !strings.HasPrefix(err.Error(), want) || strings.Contains(err.Error(), "hunter") {
 			t.Errorf("%q: %v, error %v, want %q", text, table.Rows, err, want)
 		}
 	}
@@ -103,7 +103,7 @@ func TestAQuoteThatIsNotClosedIsRefusedWithItsLine(t *testing.T) {
 
 func TestQuotesInsideOfACellAreText(t *testing.T) {
 	t.Parallel()
-	table, err := Read([]byte("name,rack,notes\r\na,19\" left,\"two\r\nlines\"\r\nb,\"19\"\", right\",\"\""))
+	table, err := read([]byte("name,rack,notes\r\na,19\" left,\"two\r\nlines\"\r\nb,\"19\"\", right\",\"\""))
 	if err != nil || len(table.Rows) != 2 || table.Rows[0].Values["labels.rack"] != `19" left` || table.Rows[1].Values["labels.rack"] != `19", right` {
 		t.Errorf("%v, error %v", table.Rows, err)
 	}
@@ -112,7 +112,7 @@ func TestQuotesInsideOfACellAreText(t *testing.T) {
 // Passwords are never read. A finding names only the column.
 func TestPasswordsStayInTheTable(t *testing.T) {
 	t.Parallel()
-	table, err := Read([]byte("name,bmc,BMC Password,iLO pw\na,10.0.0.1,hunter2,hunter3\n"))
+	table, err := read([]byte("name,bmc,BMC Password,iLO pw\na,10.0.0.1,hunter2,hunter3\n"))
 	if err != nil || !cmp.Equal(table.Secret, []string{"BMC Password", "iLO pw"}) || strings.Contains(strings.Join(valuesOf(table), " "), "hunter") {
 		t.Errorf("%+v, error %v", table, err)
 	}
@@ -134,7 +134,7 @@ func FuzzRead(f *testing.F) {
 	f.Add([]byte("name,site\na,K\xf6ln\n"))
 	f.Add([]byte("name;\"serial\nx"))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		table, err := Read(raw)
+		table, err := read(raw)
 		if err != nil {
 			return
 		}

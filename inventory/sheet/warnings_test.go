@@ -10,7 +10,7 @@ import (
 // withCell reads a table whose line 3 has a cell below a heading.
 func withCell(t *testing.T, heading, cell string) Table {
 	t.Helper()
-	table, err := Read([]byte("MAC 2;" + heading + "\n0c:c4:7a:00:00:01;\n0c:c4:7a:00:00:02;" + cell + "\n"))
+	table, err := read([]byte("MAC 2;" + heading + "\n0c:c4:7a:00:00:01;\n0c:c4:7a:00:00:02;" + cell + "\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func TestAClearValueGetsNoWarning(t *testing.T) {
 
 func TestI9AShiftedRowGetsAWarningWithoutItsExtraCell(t *testing.T) {
 	t.Parallel()
-	table, err := Read([]byte("name,serial,rack,password\na,S1,r1,x,\nb,S2,r,1,hunter2\nc,r1\n"))
+	table, err := read([]byte("name,serial,rack,password\na,S1,r1,x,\nb,S2,r,1,hunter2\nc,r1\n"))
 	lines := make([]int, 0, len(table.Warnings))
 	for _, w := range table.Warnings {
 		if lines = append(lines, w.Line); strings.Contains(w.Message, "hunter2") {

@@ -17,8 +17,8 @@ type guests struct {
 	started time.Time
 }
 
-// UnnamedRun is the ID of a command's run until it has its own.
-const UnnamedRun = "running"
+// unnamedRun is the ID of a command's run until it has its own.
+const unnamedRun = "running"
 
 // Guests returns what other commands reach at the socket while this command works on a cluster.
 func (o *Own) Guests(cluster string) api.Controller { return guests{o.Daemon, cluster, time.Now()} }
@@ -53,7 +53,7 @@ func (g guests) Runs(ctx context.Context) ([]api.RunInfo, error) {
 			return runs, nil
 		}
 	}
-	return append([]api.RunInfo{{ID: UnnamedRun, Cluster: g.cluster, Started: g.started, Attended: true}}, runs...), nil
+	return append([]api.RunInfo{{ID: unnamedRun, Cluster: g.cluster, Started: g.started, Attended: true}}, runs...), nil
 }
 
 // PlanUpgrade implements api.Controller.

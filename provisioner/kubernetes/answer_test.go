@@ -94,7 +94,7 @@ func TestI9OnlyAPublicJobWithoutSecretsIsQuotedAndAnotherKeepsItsLog(t *testing.
 		{"invalid-public", "image: a, imagePullPolicy: hunter2", true, true, false},
 	} {
 		m := toInstall(t, !tt.public, jobWith(tt.name, tt.container))[0]
-		err := l.cluster.RunJobManifest(t.Context(), m, 10*time.Millisecond)
+		err := l.cluster.RunJob(t.Context(), m, 10*time.Millisecond)
 		if err == nil || strings.Contains(err.Error(), "hunter2") != tt.quoted || strings.Contains(err.Error(), "--all-containers job/"+tt.name) != tt.kept {
 			t.Errorf("%s: %v", tt.name, err)
 		}

@@ -37,16 +37,11 @@ type job struct {
 	namespace, name string
 }
 
-// RunJob is RunJobManifest for a Job that is not known to be public.
-func (c *Cluster) RunJob(ctx context.Context, manifest *unstructured.Unstructured, poll time.Duration) error {
-	return c.RunJobManifest(ctx, Manifest{Object: manifest}, poll)
-}
-
-// RunJobManifest creates a Job, waits until it has succeeded, and removes it. First it removes an existing Job
+// RunJob creates a Job, waits until it has succeeded, and removes it. First it removes an existing Job
 // of the same name, because an earlier process left it behind. It waits for the API if that does not
 // answer, because control planes may reboot. If the Job is public and uses no Secret, an error has the last lines of
 // its log. Any other Job that has failed stays until the next call, so that kubectl can show its log (I9).
-func (c *Cluster) RunJobManifest(ctx context.Context, m Manifest, poll time.Duration) error {
+func (c *Cluster) RunJob(ctx context.Context, m Manifest, poll time.Duration) error {
 	// Kubernetes could remove a finished Job before we have seen how it ended. We remove it ourselves.
 	m.Object = m.Object.DeepCopy()
 	unstructured.RemoveNestedField(m.Object.Object, "spec", "ttlSecondsAfterFinished")

@@ -9,8 +9,8 @@ import (
 // answers 400 for a version or schematic that it cannot build (siderolabs/image-factory#103).
 var imageAbsences = []string{"not found", "400 Bad Request", "404 Not Found", "manifest unknown", "pull access denied"}
 
-// IsImageAbsent reports whether the error of a pull means that the registry has responded, and lacks the image.
-func IsImageAbsent(pullError string) bool {
+// isImageAbsent reports whether the error of a pull means that the registry has responded, and lacks the image.
+func isImageAbsent(pullError string) bool {
 	return slices.ContainsFunc(imageAbsences, func(text string) bool { return strings.Contains(pullError, text) })
 }
 
@@ -18,5 +18,5 @@ func IsImageAbsent(pullError string) bool {
 func LogsAbsentImage(line string) bool {
 	_, pullError, isPull := strings.Cut(line, "failed to pull image ")
 
-	return isPull && IsImageAbsent(pullError)
+	return isPull && isImageAbsent(pullError)
 }

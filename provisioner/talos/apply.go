@@ -23,20 +23,20 @@ type Applied struct {
 	Details string
 }
 
-// RefusedError means that the node's validator refused a machine config. It is an ErrConfigRefused.
-type RefusedError struct {
+// refusedError means that the node's validator refused a machine config. It is an ErrConfigRefused.
+type refusedError struct {
 	Host string
 	// Reason is the validator's message without the config's values (I9).
 	Reason string
 }
 
 // Error names the node and the reason.
-func (e *RefusedError) Error() string {
+func (e *refusedError) Error() string {
 	return fmt.Sprintf("%s: %v; fix it: %s", e.Host, ErrConfigRefused, e.Reason)
 }
 
 // Is makes the error match ErrConfigRefused.
-func (e *RefusedError) Is(target error) bool { return target == ErrConfigRefused }
+func (e *refusedError) Is(target error) bool { return target == ErrConfigRefused }
 
 // Apply sends a machine config to a node in maintenance mode. With dryRun, the node only validates
 // it. The mode is always AUTO, because this is the only one that every version accepts
@@ -47,14 +47,14 @@ func (e *RefusedError) Is(target error) bool { return target == ErrConfigRefused
 // ErrNotConfirmed that wraps it. Therefore the config, which contains secrets, never reaches a
 // machine that has taken the address in the meantime (I5).
 //
-// Other errors are an ErrConfigRefused (a *RefusedError), ErrApplyInProgress, ErrNotInMaintenance
+// Other errors are an ErrConfigRefused (a *refusedError), ErrApplyInProgress, ErrNotInMaintenance
 // and ErrOutcomeUnknown, or say that the node was not reached.
 func (p Prober) Apply(ctx context.Context, host string, config []byte, dryRun bool, confirm func(Observation) error) (Applied, error) {
 	if confirm == nil {
 		return Applied{}, fmt.Errorf("applying a machine config to %s: no identity to verify the machine against: %w", host, ErrNotConfirmed)
 	}
 	if len(config) == 0 {
-		return Applied{}, &RefusedError{Host: host, Reason: "it is empty"}
+		return Applied{}, &refusedError{Host: host, Reason: "it is empty"}
 	}
 	look, cancel := context.WithTimeout(ctx, p.timeout())
 	defer cancel()
@@ -106,7 +106,7 @@ func applyError(ctx context.Context, host string, dryRun bool, hide *redactor, e
 		return fmt.Errorf("%s: %w; wait for it", host, ErrApplyInProgress)
 	case code == codes.InvalidArgument, code == codes.Unknown:
 		// Before 1.13, errors of the decoder have no special code.
-		return &RefusedError{Host: host, Reason: reason}
+		return &refusedError{Host: host, Reason: reason}
 	case code == codes.PermissionDenied:
 		return fmt.Errorf("%s lets only an administrator change its config (%s): %w", host, reason, ErrNotInMaintenance)
 	case code == codes.Unimplemented:

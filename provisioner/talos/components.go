@@ -171,7 +171,7 @@ func parsedConfig(ctx context.Context, c *session, host string) (config.Provider
 // SetComponent makes the node run another image of a component. It patches the node's machine
 // config, and the node applies it without a reboot. `talosctl upgrade-k8s` does the same.
 //
-// The error can be an ErrConfigRefused (a *RefusedError), ErrApplyInProgress or ErrOutcomeUnknown.
+// The error can be an ErrConfigRefused (a *refusedError), ErrApplyInProgress or ErrOutcomeUnknown.
 func (a Admin) SetComponent(ctx context.Context, host string, component Component, image string) error {
 	return a.changeWithin(ctx, applyTimeout, host, func(ctx context.Context, c *session) error {
 		cfg, running, err := parsedConfig(ctx, c, host)

@@ -49,7 +49,7 @@ var applyModes = map[ApplyMode]machine.ApplyConfigurationRequest_Mode{
 
 // Reconfigure sends a whole machine config to a running node. undoAfter is for ApplyTry.
 //
-// The error can be an ErrConfigRefused (a *RefusedError), ErrApplyInProgress or ErrOutcomeUnknown.
+// The error can be an ErrConfigRefused (a *refusedError), ErrApplyInProgress or ErrOutcomeUnknown.
 func (a Admin) Reconfigure(ctx context.Context, host string, data []byte, mode ApplyMode, undoAfter time.Duration) error {
 	request := &machine.ApplyConfigurationRequest{Data: data, Mode: machine.ApplyConfigurationRequest_NO_REBOOT}
 	if known, ok := applyModes[mode]; ok { // the zero mode of Talos reboots

@@ -60,8 +60,8 @@ func (f Failure) String() string {
 	return strings.TrimSuffix("its controller "+f.Source+" keeps failing: "+f.Message, ": ")
 }
 
-// ManifestController is the Source of a Failure to download or parse a manifest.
-const ManifestController = "k8s.ExtraManifestController"
+// manifestController is the Source of a Failure to download or parse a manifest.
+const manifestController = "k8s.ExtraManifestController"
 
 // Diagnostic is a warning of Talos' own checks, such as kubelet-csr.
 type Diagnostic struct{ ID, Message string }
@@ -111,7 +111,7 @@ func (r *Running) readControllers(ctx context.Context, c *session) error {
 var apiOutage = regexp.MustCompile(`(Get|Post|Put|Patch) "https://|nodes "[^"]+" not found|(?m:^\s*timeout$)|the server is currently unable|apiserver not ready|Authorization error \(user=`)
 
 func (r controllerRun) isAPIOutage() bool {
-	return r.name != ManifestController && apiOutage.MatchString(r.message)
+	return r.name != manifestController && apiOutage.MatchString(r.message)
 }
 
 // describeFailure leaves out what Kubernetes or a parser has said about a manifest, because it may repeat the object (I9).
@@ -119,7 +119,7 @@ func describeFailure(ctx context.Context, c *session, host string, run controlle
 	message := errorList.ReplaceAllString(run.message, "")
 	message = routeDump.ReplaceAllString(message, " (to $1 via $2)")
 	message = strings.ReplaceAll(message, "(to <nil> via", "(default route via")
-	if run.name == ManifestController {
+	if run.name == manifestController {
 		if _, err := readManifests(ctx, c, host); errors.As(err, new(*MissingManifestsError)) {
 			return strings.TrimPrefix(err.Error(), host+" ")
 		}

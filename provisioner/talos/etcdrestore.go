@@ -51,8 +51,8 @@ func (a Admin) EtcdHasData(ctx context.Context, host string) (has bool, err erro
 	return has, err
 }
 
-// ErrNoDatabase means that etcd's data directory has no database.
-var ErrNoDatabase = errors.New("etcd has no database")
+// errNoDatabase means that etcd's data directory has no database.
+var errNoDatabase = errors.New("etcd has no database")
 
 // EtcdDatabase copies the database file of an etcd that does not run. It appends the checksum that makes a snapshot of it.
 func (a Admin) EtcdDatabase(ctx context.Context, host string, to io.Writer) error {
@@ -65,7 +65,7 @@ func (a Admin) EtcdDatabase(ctx context.Context, host string, to io.Writer) erro
 			_, err = io.Copy(io.MultiWriter(to, sum), stream)
 		}
 		if isMissingFile(err) {
-			return fmt.Errorf("%s: %w", host, ErrNoDatabase)
+			return fmt.Errorf("%s: %w", host, errNoDatabase)
 		} else if err != nil {
 			return callError(ctx, "reading "+path, host, err)
 		}

@@ -170,7 +170,7 @@ func layerLine(id string, p *machine.ImageServicePullLayerProgress) string {
 }
 
 func imageAbsent(s *status.Status) bool {
-	return s.Code() == codes.NotFound || IsImageAbsent(s.Message())
+	return s.Code() == codes.NotFound || isImageAbsent(s.Message())
 }
 
 // pullError removes the config's values, because containerd names the URL of the mirror (I9).

@@ -45,7 +45,7 @@ var errBeganLater = errors.New("the log does not show the failure at the boot")
 // hasSurvivedBoot is false if that cannot be told (I14). A boot does not excuse a broken manifest, because the cluster lacks its
 // objects however well the node works (I21).
 func (r *Running) hasSurvivedBoot(ctx context.Context, c *session, run controllerRun, h configHistory) bool {
-	if run.failures < persistentAttempts || run.isAPIOutage() || run.name == ManifestController {
+	if run.failures < persistentAttempts || run.isAPIOutage() || run.name == manifestController {
 		return false
 	}
 	boot := cmp.Or(h.loaded, r.StatusChanged)

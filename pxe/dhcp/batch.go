@@ -23,10 +23,10 @@ func (s *Server) serveBatch(p *port, messages []ipv4.Message) {
 		s.report(Problem{Kind: LeaseFileFailed, Message: fmt.Sprintf("no lease is confirmed: %v", err)}, now)
 		decisions = withoutLeases(decisions)
 	}
-	s.deliver(p, slices.DeleteFunc(decisions, func(d Decision) bool { return s.prove(p, d) }), now)
+	s.deliver(p, slices.DeleteFunc(decisions, func(d decision) bool { return s.prove(p, d) }), now)
 }
 
-func (s *Server) deliver(p *port, decisions []Decision, now time.Time) {
+func (s *Server) deliver(p *port, decisions []decision, now time.Time) {
 	s.send(p, decisions)
 	for _, d := range decisions {
 		s.tell(d)
@@ -40,10 +40,10 @@ func (s *Server) deliver(p *port, decisions []Decision, now time.Time) {
 }
 
 // decideBatch decides about a batch. An error means that its leases are not durable.
-func (s *Server) decideBatch(p *port, messages []ipv4.Message, now time.Time) ([]Decision, error) {
+func (s *Server) decideBatch(p *port, messages []ipv4.Message, now time.Time) ([]decision, error) {
 	s.work.Lock()
 	defer s.work.Unlock()
-	decisions := make([]Decision, 0, len(messages))
+	decisions := make([]decision, 0, len(messages))
 	for _, m := range messages {
 		decisions = append(decisions, s.handle(p, m, now))
 	}
@@ -51,10 +51,10 @@ func (s *Server) decideBatch(p *port, messages []ipv4.Message, now time.Time) ([
 }
 
 // withoutLeases removes the replies that depend on the lease file.
-func withoutLeases(decisions []Decision) []Decision {
+func withoutLeases(decisions []decision) []decision {
 	for i, d := range decisions {
 		if d.Lease != nil && d.Lease.Type == TypeACK {
-			decisions[i] = Decision{Ignored: NotDurable, asked: d.asked, request: d.request}
+			decisions[i] = decision{Ignored: NotDurable, asked: d.asked, request: d.request}
 		}
 	}
 	return decisions
@@ -62,20 +62,20 @@ func withoutLeases(decisions []Decision) []Decision {
 
 // handle decides about one packet. It survives a panic, because DHCP parsers have had some
 // (insomniacslk/dhcp#382, #454).
-func (s *Server) handle(p *port, m ipv4.Message, now time.Time) (d Decision) {
+func (s *Server) handle(p *port, m ipv4.Message, now time.Time) (d decision) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			s.log.Error("a DHCP packet caused a panic and is dropped; please report this", "from", m.Addr, "panic", cause, "stack", string(debug.Stack()))
 			d = silent(Malformed, "panic")
 		}
 	}()
-	r, err := ParseRequest(m.Buffers[0][:m.N])
+	r, err := parseRequest(m.Buffers[0][:m.N])
 	if err != nil {
-		if errors.Is(err, ErrNotRequest) {
-			return Decision{Ignored: ForeignMessage}
+		if errors.Is(err, errNotRequest) {
+			return decision{Ignored: ForeignMessage}
 		}
 		s.log.Debug("cannot parse a packet", "from", m.Addr, "error", err)
-		return Decision{Ignored: Malformed}
+		return decision{Ignored: Malformed}
 	}
 	r.BootPort = p.boot
 	if source, ok := m.Addr.(*net.UDPAddr); ok {
@@ -93,12 +93,12 @@ func (s *Server) handle(p *port, m ipv4.Message, now time.Time) (d Decision) {
 	return d
 }
 
-func (s *Server) trace(r Request, d Decision) {
+func (s *Server) trace(r Request, d decision) {
 	if !s.log.Enabled(context.Background(), slog.LevelDebug) {
 		return
 	}
 	attrs := []any{
-		"mac", r.MAC().String(), "message", r.Packet.MessageType().String(), "class", r.ClientClass(), "arch", r.Arch().String(),
+		"mac", r.MAC().String(), "message", r.Packet.MessageType().String(), "class", r.clientClass(), "arch", r.Arch().String(),
 		"xid", r.xid(), "relay", r.relay(), "reason", d.Reason,
 	}
 	if d.Reply != nil {
@@ -138,7 +138,7 @@ func (s *Server) commit() error {
 const mostHeld = 1024
 
 // send sends the replies of a batch. Delayed ones follow later.
-func (s *Server) send(p *port, decisions []Decision) {
+func (s *Server) send(p *port, decisions []decision) {
 	out := make([]*Reply, 0, len(decisions))
 	for _, d := range decisions {
 		switch {

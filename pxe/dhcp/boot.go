@@ -32,7 +32,7 @@ const longestHeaderFile = 127
 // returns false for firmware that cannot run any of our binaries. Such firmware must get no offer.
 // Then its screen shows "no offer", and not a file that does not start.
 func (e *engine) bootOf(r Request, server netip.Addr) (boot, bool) {
-	switch r.ClientClass() {
+	switch r.clientClass() {
 	case ClassPXE:
 		return e.pxeBoot(r)
 	case ClassHTTP:

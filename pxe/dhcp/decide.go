@@ -12,7 +12,7 @@ import (
 
 // discover offers an address and reserves it, so that two clients that ask at the same time never
 // get the same offer (ironic-image#195).
-func (e *engine) discover(x exchange) Decision {
+func (e *engine) discover(x exchange) decision {
 	e.endReplacedLease(x)
 	ip, ok := e.table.choose(x.key, x.wanted(), x.now)
 	if !ok {
@@ -21,7 +21,7 @@ func (e *engine) discover(x exchange) Decision {
 	x = e.bounded(x, ip)
 	until := x.now.Add(min(e.options.OfferHold, x.subnet.Lease))
 	e.table.offer(x.key, ip, until)
-	return Decision{
+	return decision{
 		Reply:    e.reply(x, dhcpv4.MessageTypeOffer, ip),
 		Lease:    x.lease(TypeOffer, ip, until),
 		Reason:   "offered",
@@ -29,14 +29,14 @@ func (e *engine) discover(x exchange) Decision {
 	}
 }
 
-func (e *engine) noAddress(x exchange, reserved netip.Addr) Decision {
+func (e *engine) noAddress(x exchange, reserved netip.Addr) decision {
 	if reserved.IsValid() {
 		message := fmt.Sprintf("%s gets no address: its reserved address %s is used by another machine: find that machine and free the address", x.MAC(), reserved)
 		if holder := e.table.byIP[reserved]; holder != nil && holder.key != x.key && holder.live(x.now) {
 			message = fmt.Sprintf("%s gets no address: its reserved address %s is leased to %s until %s: if that NIC was replaced, retry then; otherwise reboot that machine",
 				x.MAC(), reserved, net.HardwareAddr(holder.key.mac), holder.until.UTC().Format(time.RFC3339))
 		}
-		return Decision{
+		return decision{
 			Reason:  "the reserved address is in use",
 			Ignored: NoAddress,
 			Problem: &Problem{Kind: ReservationBlocked, MAC: x.MAC().String(), IP: reserved, Message: message},
@@ -46,7 +46,7 @@ func (e *engine) noAddress(x exchange, reserved netip.Addr) Decision {
 	if !x.subnet.First.IsValid() {
 		message = fmt.Sprintf("%s gets no address: subnet %s has no range, and no node with this mac has an ip there: fix the node, or give the subnet a range", x.MAC(), x.subnet.CIDR)
 	}
-	return Decision{
+	return decision{
 		Reason:  "the pool is exhausted",
 		Ignored: NoAddress,
 		Problem: &Problem{Kind: PoolExhausted, MAC: x.MAC().String(), IP: x.subnet.CIDR.Addr(), Message: message},
@@ -54,7 +54,7 @@ func (e *engine) noAddress(x exchange, reserved netip.Addr) Decision {
 }
 
 // request distinguishes the four states of RFC 2131 4.3.2.
-func (e *engine) request(x exchange) Decision {
+func (e *engine) request(x exchange) decision {
 	switch {
 	case x.selected().IsValid():
 		return e.selecting(x)
@@ -72,10 +72,10 @@ func (e *engine) request(x exchange) Decision {
 
 // selecting answers a client that accepted an offer. It never answers a client of another server,
 // because a NAK would make iPXE start over (ipxe#798).
-func (e *engine) selecting(x exchange) Decision {
+func (e *engine) selecting(x exchange) decision {
 	if chosen := x.selected(); chosen != x.id && chosen != x.server && chosen != e.options.ServerAddress {
 		e.table.withdraw(x.key)
-		return Decision{
+		return decision{
 			Reason:  "the client chose another server",
 			Ignored: OtherServer,
 			Problem: &Problem{Kind: RivalServer, MAC: x.MAC().String(), IP: chosen, Message: fmt.Sprintf(
@@ -101,7 +101,7 @@ func (e *engine) selecting(x exchange) Decision {
 }
 
 // rebooting answers a client that remembers an address (INIT-REBOOT).
-func (e *engine) rebooting(x exchange) Decision {
+func (e *engine) rebooting(x exchange) decision {
 	ip := x.wanted()
 	known := e.knows(x, ip)
 	switch {
@@ -131,7 +131,7 @@ func (e *engine) isElsewhere(x exchange, ip netip.Addr) bool {
 // concern a lease of another server. That is the case for an unknown client, and for an address
 // that this server does not lease. Such a request is never answered, because a NAK would end that
 // lease.
-func (e *engine) renewing(x exchange) Decision {
+func (e *engine) renewing(x exchange) decision {
 	ip := x.current()
 	known := e.knows(x, ip)
 	rebinding := x.relay().IsValid() || x.Destination == broadcastAddress
@@ -170,11 +170,11 @@ func (e *engine) owns(x exchange, ip netip.Addr) bool {
 
 // confirm leases the address for the full time. If the lease may not be renewed, only its remaining
 // time is confirmed.
-func (e *engine) confirm(x exchange, ip netip.Addr) Decision {
+func (e *engine) confirm(x exchange, ip netip.Addr) decision {
 	x = e.bounded(x, ip)
 	until := x.now.Add(x.subnet.Lease)
 	e.table.lease(x.key, ip, until)
-	return Decision{
+	return decision{
 		Reply:  e.reply(x, dhcpv4.MessageTypeAck, ip),
 		Lease:  x.lease(TypeACK, ip, until),
 		Reason: "confirmed",
@@ -182,16 +182,16 @@ func (e *engine) confirm(x exchange, ip netip.Addr) Decision {
 }
 
 // refuse sends the client back to DISCOVER and ends its lease of this address.
-func (e *engine) refuse(x exchange, ip netip.Addr, why string) Decision {
+func (e *engine) refuse(x exchange, ip netip.Addr, why string) decision {
 	if b := e.table.byKey[x.key]; b != nil && b.ip == ip {
 		e.table.remove(b)
 	}
-	return Decision{Reply: e.nak(x, why), Reason: why}
+	return decision{Reply: e.nak(x, why), Reason: why}
 }
 
 // decline blocks an address that the client found in use. Only its holder may decline it. Otherwise
 // anybody could empty the pool.
-func (e *engine) decline(x exchange) Decision {
+func (e *engine) decline(x exchange) decision {
 	ip := x.wanted()
 	b := e.table.byKey[x.key]
 	if b == nil || b.ip != ip {
@@ -199,14 +199,14 @@ func (e *engine) decline(x exchange) Decision {
 	}
 	until := x.now.Add(e.options.DeclineHold)
 	e.table.decline(x.key, ip, until)
-	return Decision{
+	return decision{
 		Reason: "declined",
 		Problem: &Problem{Kind: AddressInUse, MAC: x.MAC().String(), IP: ip, Message: fmt.Sprintf(
 			"%s declined %s because another machine is using it; the address is not used for %s: find the other machine", x.MAC(), ip, e.options.DeclineHold)},
 	}
 }
 
-func (e *engine) release(x exchange) Decision {
+func (e *engine) release(x exchange) decision {
 	b := e.table.byKey[x.key]
 	if b == nil || b.ip != x.current() {
 		return silent(UnknownClient, "the released address is not this client's")
@@ -216,16 +216,16 @@ func (e *engine) release(x exchange) Decision {
 }
 
 // inform answers a client that has an address from elsewhere and wants options only.
-func (e *engine) inform(x exchange) Decision {
+func (e *engine) inform(x exchange) decision {
 	if !x.current().IsValid() {
 		return silent(Incomplete, "the client names no address to reply to")
 	}
-	return Decision{Reply: e.reply(x, dhcpv4.MessageTypeAck, netip.Addr{}), Reason: "informed"}
+	return decision{Reply: e.reply(x, dhcpv4.MessageTypeAck, netip.Addr{}), Reason: "informed"}
 }
 
 func (x exchange) lease(kind string, ip netip.Addr, until time.Time) *Lease {
 	return &Lease{
-		MAC: x.MAC().String(), IP: ip, Expires: until, Class: x.ClientClass(), Type: kind, BootFile: x.boot.file,
+		MAC: x.MAC().String(), IP: ip, Expires: until, Class: x.clientClass(), Type: kind, BootFile: x.boot.file,
 		Arch: x.Arch(), XID: x.xid(), Relay: x.relay(), Time: x.now,
 	}
 }

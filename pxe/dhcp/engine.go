@@ -40,8 +40,8 @@ const (
 	TypeProxy = "PROXY"
 )
 
-// Decision says how to answer a request.
-type Decision struct {
+// decision says how to answer a request.
+type decision struct {
 	// Reply is the packet to send, or nil.
 	Reply *Reply
 	// Lease is set if an address was offered or confirmed.
@@ -92,7 +92,7 @@ type exchange struct {
 }
 
 // handlers implements the server's side of RFC 2131 4.3, with a function for each message.
-var handlers = map[dhcpv4.MessageType]func(*engine, exchange) Decision{
+var handlers = map[dhcpv4.MessageType]func(*engine, exchange) decision{
 	dhcpv4.MessageTypeDiscover: (*engine).discover,
 	dhcpv4.MessageTypeRequest:  (*engine).request,
 	dhcpv4.MessageTypeDecline:  (*engine).decline,
@@ -101,7 +101,7 @@ var handlers = map[dhcpv4.MessageType]func(*engine, exchange) Decision{
 }
 
 // decide answers a request. It is deterministic.
-func (e *engine) decide(r Request, now time.Time) Decision {
+func (e *engine) decide(r Request, now time.Time) decision {
 	e.table.sweep(now)
 	admission := e.admit(r.MAC().String())
 	switch {
@@ -149,7 +149,7 @@ func (e *engine) decide(r Request, now time.Time) Decision {
 
 // watched counts how often a machine is told to load a binary. The reply that completes a loop is
 // still sent. The pause begins after it.
-func (e *engine) watched(x exchange, d Decision) Decision {
+func (e *engine) watched(x exchange, d decision) decision {
 	if d.Lease == nil || d.Lease.Type == TypeOffer || !x.boot.binary || !e.loops.count(string(x.MAC()), x.xid(), x.now) {
 		return d
 	}
@@ -159,16 +159,16 @@ func (e *engine) watched(x exchange, d Decision) Decision {
 	return d
 }
 
-func unsupported(r Request) Decision {
-	return Decision{
+func unsupported(r Request) decision {
+	return decision{
 		Reason:  "architecture cannot boot Talos",
 		Ignored: NoBinary,
 		Problem: &Problem{Kind: UnsupportedArch, MAC: r.MAC().String(), Message: fmt.Sprintf("network boot of %s is not answered: there is no iPXE binary for architecture %s", r.MAC(), r.Arch())},
 	}
 }
 
-func silent(class Ignored, format string, args ...any) Decision {
-	return Decision{Reason: fmt.Sprintf(format, args...), Ignored: class}
+func silent(class Ignored, format string, args ...any) decision {
+	return decision{Reason: fmt.Sprintf(format, args...), Ignored: class}
 }
 
 // subnetOf finds the subnet of the client from the relay's network, the address that a renewing
@@ -204,12 +204,12 @@ func (e *engine) isNamed(l Link) bool {
 	return slices.ContainsFunc(l.Addresses, func(p netip.Prefix) bool { return p.Contains(e.options.ServerAddress) })
 }
 
-func (e *engine) unknownNetwork(r Request) Decision {
+func (e *engine) unknownNetwork(r Request) decision {
 	relay := r.network()
 	if !relay.IsValid() {
 		return silent(UnknownNetwork, "no subnet is configured for the link that the request came from")
 	}
-	return Decision{
+	return decision{
 		Reason:  "no subnet is configured for the relay",
 		Ignored: UnknownNetwork,
 		Problem: &Problem{Kind: UnknownSubnet, IP: relay, Message: fmt.Sprintf("requests relayed from network %s are not answered: no subnet contains it; add the subnet to the DHCP configuration", relay)},

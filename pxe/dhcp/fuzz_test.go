@@ -36,7 +36,7 @@ func FuzzDecide(f *testing.F) {
 	f.Add([]byte{}, false, false)
 	f.Add(seeds[0].bytes()[:240], false, false)
 	f.Fuzz(func(t *testing.T, payload []byte, authoritative, assertive bool) {
-		q, err := ParseRequest(payload)
+		q, err := parseRequest(payload)
 		if err != nil {
 			return
 		}
@@ -83,7 +83,7 @@ func checkReply(t *testing.T, r *rig, q Request, reply *Reply, known netip.Addr)
 	if p.MessageType() == dhcpv4.MessageTypeNak && ip.IsValid() {
 		t.Error("a NAK gives an address")
 	}
-	if q.ClientClass() == ClassPlain {
+	if q.clientClass() == ClassPlain {
 		wantNoOptions(t, p, 43, 60, 66, 67, 175)
 	}
 	if file := p.Options[67]; file != nil && file[len(file)-1] != 0 {
@@ -105,8 +105,8 @@ func checkBootReply(t *testing.T, q Request, reply *Reply) {
 		t.Errorf("a proxy gives the address %s", p.YourIPAddr)
 	}
 	wantNoOptions(t, p, 1, 3, 6, 51)
-	if q.ClientClass() == ClassPlain || p.Options[67] == nil || p.Options[60] == nil {
-		t.Errorf("a proxy answers %s without boot file or class", q.ClientClass())
+	if q.clientClass() == ClassPlain || p.Options[67] == nil || p.Options[60] == nil {
+		t.Errorf("a proxy answers %s without boot file or class", q.clientClass())
 	}
 }
 

@@ -58,14 +58,14 @@ func typeOf(p *dhcpv4.DHCPv4) dhcpv4.MessageType {
 	return dhcpv4.MessageTypeNone
 }
 
-func (s *Server) tell(d Decision) {
+func (s *Server) tell(d decision) {
 	if s.engine.options.OnPacket == nil {
 		return
 	}
 	p := Packet{Message: d.asked, Ignored: d.Ignored, Proxy: s.engine.options.Mode == ModeProxy}
 	if d.request.Packet != nil {
 		copy(p.MAC[:], d.request.MAC())
-		p.Class = d.request.ClientClass()
+		p.Class = d.request.clientClass()
 	}
 	if d.Reply != nil {
 		p.Reply, p.Ignored = typeOf(d.Reply.Packet), ""

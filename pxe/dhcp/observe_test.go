@@ -176,7 +176,7 @@ func TestTellingAPacketAllocatesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	silence, answer := silent(OtherServer, ""), Decision{Reply: &Reply{Packet: offer}}
+	silence, answer := silent(OtherServer, ""), decision{Reply: &Reply{Packet: offer}}
 	if typeOf(offer) != offer.MessageType() {
 		t.Errorf("an offer is taken for %s", typeOf(offer))
 	}

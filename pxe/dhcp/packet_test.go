@@ -156,9 +156,9 @@ func newRig(t *testing.T, change ...func(*Options)) *rig {
 	}
 }
 
-func (r *rig) ask(p packet) Decision {
+func (r *rig) ask(p packet) decision {
 	r.t.Helper()
-	q, err := ParseRequest(p.bytes())
+	q, err := parseRequest(p.bytes())
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -177,7 +177,7 @@ func (r *rig) reply(p packet) *dhcpv4.DHCPv4 {
 }
 
 // silent sends a packet and requires that there is no answer.
-func (r *rig) silent(p packet) Decision {
+func (r *rig) silent(p packet) decision {
 	r.t.Helper()
 	d := r.ask(p)
 	if d.Reply != nil {

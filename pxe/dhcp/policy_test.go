@@ -53,7 +53,7 @@ func TestForeignIPXE(t *testing.T) {
 }
 
 // boots does the ROM's four-way exchange and returns the ACK and its decision.
-func (r *rig) boots(xid uint32, options [][]byte) (*dhcpv4.DHCPv4, Decision) {
+func (r *rig) boots(xid uint32, options [][]byte) (*dhcpv4.DHCPv4, decision) {
 	r.t.Helper()
 	offer := r.reply(packet{xid: xid, options: with(discover, options)})
 	d := r.ask(packet{xid: xid, options: with(request, options, address(54, "10.0.0.1"), address(50, offer.YourIPAddr.String()))})

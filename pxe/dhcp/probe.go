@@ -56,7 +56,7 @@ func newProber(log *slog.Logger) *prober {
 
 // prove probes the address of an offer, and sends the offer if nobody answers. Otherwise it sends
 // the new decision. It returns false and does nothing if the offer needs no probe.
-func (s *Server) prove(p *port, d Decision) bool {
+func (s *Server) prove(p *port, d decision) bool {
 	if s.prober == nil || d.unproven == nil || d.Lease.IP.IsLoopback() { // every loopback address belongs to this host
 		return false
 	}
@@ -81,13 +81,13 @@ func (s *Server) prove(p *port, d Decision) bool {
 				"%s is in the range, and %s has it without a lease: it is not assigned for %s; give that machine an address outside the range, or exclude the address from it", ip, who.name, s.engine.options.DeclineHold)}, now)
 			d = s.another(d, now)
 		}
-		s.deliver(p, []Decision{d}, s.engine.options.Now())
+		s.deliver(p, []decision{d}, s.engine.options.Now())
 	})
 	return true
 }
 
 // another blocks the address of an offer, and decides about its request again.
-func (s *Server) another(d Decision, now time.Time) Decision {
+func (s *Server) another(d decision, now time.Time) decision {
 	s.work.Lock()
 	defer s.work.Unlock()
 	e := s.engine

@@ -16,13 +16,13 @@ const (
 
 // proxy answers in ModeProxy. A DISCOVER gets an offer without an address. The following REQUEST
 // goes to the other server, and is only noted, because it shows which address the machine will use.
-func (e *engine) proxy(r Request, admission Admission, now time.Time) Decision {
+func (e *engine) proxy(r Request, admission Admission, now time.Time) decision {
 	x, refused := e.bootExchange(r, admission, now)
 	if refused != nil {
 		return *refused
 	}
 	if x.kind == dhcpv4.MessageTypeDiscover {
-		return Decision{Reply: e.bootReply(x, dhcpv4.MessageTypeOffer), Reason: "proxy offer"}
+		return decision{Reply: e.bootReply(x, dhcpv4.MessageTypeOffer), Reason: "proxy offer"}
 	}
 	ip := x.wanted()
 	if !ip.IsValid() {
@@ -31,15 +31,15 @@ func (e *engine) proxy(r Request, admission Admission, now time.Time) Decision {
 	if x.kind != dhcpv4.MessageTypeRequest || !ip.IsValid() {
 		return silent(ForeignMessage, "message type %s is another server's", x.kind)
 	}
-	d := Decision{Lease: x.lease(TypeProxy, ip, now), Reason: "the request is another server's", Ignored: OtherServer}
-	if x.ClientClass() == ClassPXE && x.boot.vendor == nil {
+	d := decision{Lease: x.lease(TypeProxy, ip, now), Reason: "the request is another server's", Ignored: OtherServer}
+	if x.clientClass() == ClassPXE && x.boot.vendor == nil {
 		return d // port 4011 counts it, where the client asks next
 	}
 	return e.watched(x, d)
 }
 
 // bootService answers at port 4011, where firmware that has an address asks for its boot file.
-func (e *engine) bootService(r Request, admission Admission, now time.Time) Decision {
+func (e *engine) bootService(r Request, admission Admission, now time.Time) decision {
 	x, refused := e.bootExchange(r, admission, now)
 	if refused != nil {
 		return *refused
@@ -50,7 +50,7 @@ func (e *engine) bootService(r Request, admission Admission, now time.Time) Deci
 	if item, chosen := encapsulated(r.Packet.Options.Get(dhcpv4.OptionVendorSpecificInformation), bootItem); chosen && len(item) == bootItemLength {
 		x.boot.vendor = append(append([]byte{bootItem, bootItemLength}, item...), encapsulatedEnd)
 	}
-	d := Decision{Reply: e.bootReply(x, dhcpv4.MessageTypeAck), Reason: "answered on the ProxyDHCP port"}
+	d := decision{Reply: e.bootReply(x, dhcpv4.MessageTypeAck), Reason: "answered on the ProxyDHCP port"}
 	if ip := x.current(); ip.IsValid() {
 		d.Lease = x.lease(TypeProxy, ip, now)
 	}
@@ -59,16 +59,16 @@ func (e *engine) bootService(r Request, admission Admission, now time.Time) Deci
 
 // bootExchange prepares an exchange that is only about the boot file. If there is nothing to send,
 // it returns a decision.
-func (e *engine) bootExchange(r Request, admission Admission, now time.Time) (exchange, *Decision) {
+func (e *engine) bootExchange(r Request, admission Admission, now time.Time) (exchange, *decision) {
 	x := exchange{Request: r, kind: r.Packet.MessageType(), key: key{mac: string(r.MAC())}, now: now}
-	refuse := func(class Ignored, reason string) (exchange, *Decision) {
+	refuse := func(class Ignored, reason string) (exchange, *decision) {
 		d := silent(class, "%s", reason)
 		return x, &d
 	}
 	x.server = e.linkAddress(r)
 	x.id = x.server
 	switch {
-	case r.ClientClass() == ClassPlain:
+	case r.clientClass() == ClassPlain:
 		return refuse(BootsNothing, "the client is not network booting")
 	case admission != Boot:
 		return refuse(NotAdmitted, "the machine is not allowed to boot")

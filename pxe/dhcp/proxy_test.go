@@ -9,7 +9,7 @@ func TestTheBootPortIsSilentInANetworkThatIsNotConfigured(t *testing.T) {
 	t.Parallel()
 	for _, r := range []*rig{newRig(t), newRig(t, func(o *Options) { o.Mode, o.Subnets = ModeProxy, nil })} {
 		for network, want := range map[string]bool{"10.0.0.": true, "10.77.0.": false} {
-			q, err := ParseRequest(packet{ciaddr: network + "57", options: with(request, uefi())}.bytes())
+			q, err := parseRequest(packet{ciaddr: network + "57", options: with(request, uefi())}.bytes())
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -66,13 +66,13 @@ const (
 	headersLength   = 28   // IPv4 and UDP headers, which the option includes
 )
 
-// ErrNotRequest is returned for a packet that is not a request of a DHCP client.
-var ErrNotRequest = errors.New("not a DHCP client request")
+// errNotRequest is returned for a packet that is not a request of a DHCP client.
+var errNotRequest = errors.New("not a DHCP client request")
 
-// ParseRequest parses the payload of a UDP packet. It accepts a missing End option, which some
+// parseRequest parses the payload of a UDP packet. It accepts a missing End option, which some
 // firmware omits. It also accepts hardware addresses of up to 16 bytes, because EDK2 may send its
 // GUID there.
-func ParseRequest(payload []byte) (Request, error) {
+func parseRequest(payload []byte) (Request, error) {
 	packet, err := dhcpv4.FromBytes(payload)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		packet, err = dhcpv4.FromBytes(append(bytes.Clone(payload), dhcpv4.OptionEnd.Code()))
@@ -82,22 +82,22 @@ func ParseRequest(payload []byte) (Request, error) {
 	}
 	switch {
 	case packet.OpCode != dhcpv4.OpcodeBootRequest:
-		return Request{}, fmt.Errorf("%w: operation %d", ErrNotRequest, packet.OpCode)
+		return Request{}, fmt.Errorf("%w: operation %d", errNotRequest, packet.OpCode)
 	case len(packet.ClientHWAddr) == 0:
-		return Request{}, fmt.Errorf("%w: no hardware address", ErrNotRequest)
+		return Request{}, fmt.Errorf("%w: no hardware address", errNotRequest)
 	case packet.MessageType() == dhcpv4.MessageTypeNone:
-		return Request{}, fmt.Errorf("%w: no message type, plain BOOTP is not served", ErrNotRequest)
+		return Request{}, fmt.Errorf("%w: no message type, plain BOOTP is not served", errNotRequest)
 	}
 	return Request{Packet: packet}, nil
 }
 
-// ClientClass is the kind of the client.
-func (r Request) ClientClass() Class {
+// clientClass is the kind of the client.
+func (r Request) clientClass() Class {
 	vendor := r.vendorClass()
 	switch {
 	case strings.HasPrefix(vendor, vendorHTTP):
 		return ClassHTTP
-	case r.IsIPXE():
+	case r.isIPXE():
 		return ClassIPXE
 	case strings.HasPrefix(vendor, vendorPXE):
 		return ClassPXE
@@ -105,9 +105,9 @@ func (r Request) ClientClass() Class {
 	return ClassPlain
 }
 
-// IsIPXE reports whether iPXE sent the request. Its user class shows this, or its own option 175,
+// isIPXE reports whether iPXE sent the request. Its user class shows this, or its own option 175,
 // which is all that FlexBoot sends (warewulf3#104).
-func (r Request) IsIPXE() bool {
+func (r Request) isIPXE() bool {
 	return r.Packet.Options.Has(optionIPXE) || r.hasUserClass(userClassIPXE)
 }
 

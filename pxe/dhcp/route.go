@@ -55,7 +55,7 @@ func ownAddress(r Request, ip netip.Addr) bool {
 
 func (e *engine) delay(r Request) time.Duration {
 	mac := r.MAC()
-	if len(e.options.ReplyDelay) == 0 || len(mac) < 3 || r.ClientClass() != ClassPXE {
+	if len(e.options.ReplyDelay) == 0 || len(mac) < 3 || r.clientClass() != ClassPXE {
 		return 0
 	}
 	return e.options.ReplyDelay[string(mac[:3])]

@@ -102,8 +102,8 @@ func (s *Server) openLeases(file string) error {
 // Before Listen it is invalid.
 func (s *Server) Addr() netip.AddrPort { return s.bound(false) }
 
-// BootAddr is the same for the ProxyDHCP port. It is invalid if that port is not served.
-func (s *Server) BootAddr() netip.AddrPort { return s.bound(true) }
+// bootAddr is the same for the ProxyDHCP port. It is invalid if that port is not served.
+func (s *Server) bootAddr() netip.AddrPort { return s.bound(true) }
 
 func (s *Server) bound(boot bool) netip.AddrPort {
 	s.mu.Lock()

@@ -49,7 +49,7 @@ func checkNeverTwice(t *testing.T, seed uint64) {
 		note(t, holders, d, r.now(), seed, step)
 		if d.Reply == nil {
 			forget(holders, mac, d)
-		} else if q, _ := ParseRequest(p.bytes()); d.Reply.Packet.MessageType() == dhcpv4.MessageTypeNak {
+		} else if q, _ := parseRequest(p.bytes()); d.Reply.Packet.MessageType() == dhcpv4.MessageTypeNak {
 			for _, refused := range []netip.Addr{q.wanted(), q.current()} { // the client gives it up
 				if holders[refused].mac == mac {
 					delete(holders, refused)
@@ -136,7 +136,7 @@ func randomPacket(random *rand.Rand, mac string, r *rig) packet {
 }
 
 // note compares a decision with what others were told, and records it.
-func note(t *testing.T, holders told, d Decision, now time.Time, seed uint64, step int) {
+func note(t *testing.T, holders told, d decision, now time.Time, seed uint64, step int) {
 	t.Helper()
 	if d.Lease == nil {
 		return
@@ -163,7 +163,7 @@ func note(t *testing.T, holders told, d Decision, now time.Time, seed uint64, st
 }
 
 // forget removes what a client gave up by RELEASE, DECLINE or another server's offer.
-func forget(holders told, mac string, d Decision) {
+func forget(holders told, mac string, d decision) {
 	gone := d.Reason == "released" || d.Reason == "declined" || d.Reason == "the client chose another server"
 	for ip, h := range holders {
 		if gone && h.mac == mac {

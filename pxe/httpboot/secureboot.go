@@ -29,7 +29,7 @@ func UKIURL(base, key, arch string) (string, error) {
 		return "", err
 	}
 	full := strings.TrimRight(base, "/") + path
-	if err := CheckBootURL(full); err != nil {
+	if err := checkBootURL(full); err != nil {
 		return "", fmt.Errorf("build the UKI URL: %w", err)
 	}
 	return full, nil
@@ -53,9 +53,9 @@ func UKIPath(key, arch string) (string, error) {
 	return ukiPrefix + name + "/" + arch + ".efi", nil
 }
 
-// CheckBootURL returns an error if UEFI HTTP boot cannot load from a URL. It needs plain http, a
+// checkBootURL returns an error if UEFI HTTP boot cannot load from a URL. It needs plain http, a
 // path that ends in .efi, no query, and a length that fits into every field of a DHCP answer.
-func CheckBootURL(text string) error {
+func checkBootURL(text string) error {
 	u, err := url.Parse(text)
 	if err != nil {
 		return fmt.Errorf("boot URL: %w", err)

@@ -125,7 +125,7 @@ func TestTheURLOfAUKIIsOneThatFirmwareTakes(t *testing.T) {
 		"http://10.0.0.1:8080/ipxe/snponly.efi": "", "http://10.0.0.1/a.efi?x=1": "query", "http://10.0.0.1/a.efi#x": "query",
 		"http://10.0.0.1/a.efi?": "query", "http://10.0.0.1/boot.ipxe": ".efi", "tftp://10.0.0.1/a.efi": "plain http", "http://%zz/a.efi": "boot URL",
 	} {
-		if err := CheckBootURL(text); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if err := checkBootURL(text); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}

@@ -102,8 +102,8 @@ func NewFleet(nodes []Node) *Fleet {
 	return f
 }
 
-// Recall adds an earlier event of a node. It does not change the node's state.
-func (f *Fleet) Recall(e store.Event) {
+// recall adds an earlier event of a node. It does not change the node's state.
+func (f *Fleet) recall(e store.Event) {
 	if e.Health != "" {
 		return // the board shows jobs
 	}
@@ -218,38 +218,38 @@ func (f *Fleet) changed(r *row) {
 	r.matches = strings.ToLower(strings.Join([]string{r.Cluster, r.Name, r.State, r.Cause, r.statusText()}, "\n"))
 }
 
-// Knows returns true if the node is part of the fleet.
-func (f *Fleet) Knows(cluster, name string) bool { return f.byID[cluster+"/"+name] != nil }
+// knows returns true if the node is part of the fleet.
+func (f *Fleet) knows(cluster, name string) bool { return f.byID[cluster+"/"+name] != nil }
 
 // Len returns the number of nodes.
 func (f *Fleet) Len() int { return len(f.rows) }
 
-// Count is the number of nodes in a state.
-type Count struct {
+// count is the number of nodes in a state.
+type count struct {
 	State string
 	Nodes int
 }
 
 // Counts returns the number of nodes in each state that occurs. Failed nodes come first, then the others
 // in the order of a run.
-func (f *Fleet) Counts() []Count {
+func (f *Fleet) Counts() []count {
 	nodes := map[string]int{}
 	for _, r := range f.rows {
 		nodes[r.State]++
 	}
-	counts := make([]Count, 0, len(nodes))
+	counts := make([]count, 0, len(nodes))
 	for state, n := range nodes {
-		counts = append(counts, Count{state, n})
+		counts = append(counts, count{state, n})
 	}
-	slices.SortFunc(counts, func(a, b Count) int {
+	slices.SortFunc(counts, func(a, b count) int {
 		return cmp.Or(cmp.Compare(rank(a.State), rank(b.State)), cmp.Compare(a.State, b.State))
 	})
 	return counts
 }
 
-// Longest returns the node that has been in its state for the longest time, of those that the run still
+// longest returns the node that has been in its state for the longest time, of those that the run still
 // works on. It returns false if there is none.
-func (f *Fleet) Longest() (Node, bool) {
+func (f *Fleet) longest() (Node, bool) {
 	var found *row
 	for _, r := range f.rows {
 		if r.underway() && !r.Since.IsZero() && (found == nil || r.Since.Before(found.Since)) {
@@ -271,8 +271,8 @@ func (f *Fleet) Sentence(now time.Time) string {
 		words = append(words, fmt.Sprintf("%d %s", c.Nodes, c.State))
 	}
 	text := strings.Join(words, ", ")
-	if n, found := f.Longest(); found {
-		text += fmt.Sprintf("; longest: %s %s for %s", Clean(n.Name), n.State, wording.Span(now.Sub(n.Since)))
+	if n, found := f.longest(); found {
+		text += fmt.Sprintf("; longest: %s %s for %s", clean(n.Name), n.State, wording.Span(now.Sub(n.Since)))
 	}
 	return text
 }

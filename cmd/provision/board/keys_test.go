@@ -151,7 +151,7 @@ func TestAnEventChangesWhatIsKnownOfItsNode(t *testing.T) {
 	if !a.done() {
 		t.Error("the node is at its goal, and is not done")
 	}
-	if n, found := f.Longest(); found {
+	if n, found := f.longest(); found {
 		t.Errorf("%+v is the longest, and nothing is known of since when anything is", n)
 	}
 	for i := range 3 * keptEvents {

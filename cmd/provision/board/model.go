@@ -23,7 +23,7 @@ type model struct {
 	order  order
 
 	lines       []line // the list, in its order
-	counts      []Count
+	counts      []count
 	shown       int    // nodes among the lines
 	longestName int    // length of the longest name
 	version     uint64 // version of the fleet that lines shows
@@ -109,8 +109,8 @@ func newModel(o Options) *model {
 		keys: o.In != nil, owner: o.Interrupt != nil, width: 80, height: 24, stale: true,
 	}
 	for _, e := range o.Events {
-		if m.fleet.Knows(e.Cluster, e.Node) {
-			m.fleet.Recall(e)
+		if m.fleet.knows(e.Cluster, e.Node) {
+			m.fleet.recall(e)
 		}
 	}
 	if m.began.IsZero() {

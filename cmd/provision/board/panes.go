@@ -29,7 +29,7 @@ func (m *model) paneView(now time.Time) []string {
 // detail returns everything that is known of a node.
 func (m *model) detail(r *row, now time.Time) []string {
 	sign, style := m.theme.state(r.Node)
-	title := fmt.Sprintf("%s %s of %s: %s", sign, Clean(r.Name), Clean(r.Cluster), Clean(r.State))
+	title := fmt.Sprintf("%s %s of %s: %s", sign, clean(r.Name), clean(r.Cluster), clean(r.State))
 	if span := r.span(now); span != "" {
 		title += " for " + span
 	}
@@ -44,10 +44,10 @@ func (m *model) detail(r *row, now time.Time) []string {
 		lines = append(lines, wrap("  "+m.message(r, 1<<20), m.width, 4)...)
 	}
 	if r.Cause != "" {
-		lines = append(lines, wrap("  cause: "+Clean(r.Cause), m.width, 4)...)
+		lines = append(lines, wrap("  cause: "+clean(r.Cause), m.width, 4)...)
 	}
 	if r.Hint != "" {
-		lines = append(lines, wrap("  -> "+Clean(r.Hint), m.width, 5)...)
+		lines = append(lines, wrap("  -> "+clean(r.Hint), m.width, 5)...)
 	}
 	return append(append(lines, m.facts(r)...), m.events(r, now.Location())...)
 }
@@ -62,7 +62,7 @@ func times(n int) string {
 // addFacts adds the facts that were looked up to their node.
 func (m *model) addFacts(f lookupResult) {
 	if f.err != nil {
-		m.notice = cut(Clean("cannot load more details: "+f.err.Error()), m.width, m.theme.ellipsis)
+		m.notice = cut(clean("cannot load more details: "+f.err.Error()), m.width, m.theme.ellipsis)
 	}
 	if r := m.fleet.byID[f.cluster+"/"+f.node]; r != nil && len(f.facts) > 0 {
 		r.lookedUp = f.facts
@@ -86,7 +86,7 @@ func (m *model) facts(r *row) []string {
 	}
 	lines := []string{""}
 	for _, f := range facts {
-		lines = append(lines, wrap("  "+fit(f.Label, labels, "")+"  "+Clean(f.Value), m.width, min(labels+4, m.width/2))...)
+		lines = append(lines, wrap("  "+fit(f.Label, labels, "")+"  "+clean(f.Value), m.width, min(labels+4, m.width/2))...)
 	}
 	return lines
 }
@@ -99,9 +99,9 @@ func (m *model) events(r *row, zone *time.Location) []string {
 		if e.Error != "" {
 			text += ": " + e.Error
 		}
-		head := "  " + e.Time.In(zone).Format(time.TimeOnly) + "  " + fit(Clean(e.State), stateWidth, m.theme.ellipsis) + " "
+		head := "  " + e.Time.In(zone).Format(time.TimeOnly) + "  " + fit(clean(e.State), stateWidth, m.theme.ellipsis) + " "
 		sentence, _, _ := strings.Cut(text, "\n  ") // an error may end with a table
-		lines = append(lines, wrap(head+Clean(sentence), m.width, min(len(head), m.width/3))...)
+		lines = append(lines, wrap(head+clean(sentence), m.width, min(len(head), m.width/3))...)
 		for _, row := range strings.Split(text[len(sentence):], "\n")[1:] {
 			lines = append(lines, wrap("    "+wording.EscapeLine(row), m.width, 8)...)
 		}
@@ -115,7 +115,7 @@ func (m *model) events(r *row, zone *time.Location) []string {
 func (m *model) logPane() []string {
 	lines := []string{m.theme.paint(styleHead, fmt.Sprintf("Log, newest first (%d lines)", m.logged))}
 	for _, l := range slices.Backward(m.log) {
-		lines = append(lines, wrap(Clean(l), m.width, 2)...)
+		lines = append(lines, wrap(clean(l), m.width, 2)...)
 	}
 	return lines
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/talos-provision/provision/internal/wording"
 )
 
-// Clean returns text from a machine on one line and without control characters, as a cell of the board
+// clean returns text from a machine on one line and without control characters, as a cell of the board
 // needs it.
-func Clean(text string) string { return strings.TrimSpace(wording.EscapeLine(text)) }
+func clean(text string) string { return strings.TrimSpace(wording.EscapeLine(text)) }
 
 // plain returns true if each byte of the text is a printable ASCII character, and therefore one cell
 // wide.

@@ -11,7 +11,7 @@ func TestTextOfMachinesCommandsNoTerminal(t *testing.T) {
 	for text, want := range map[string]string{
 		"plain": "plain", " a\nb\tc ": "a b c", "\x1b[2Jgone": `\u001b[2Jgone`, "a\u202eb\u200b": `a\u202eb\u200b`, "\x9b31m": `\x9b31m`, "Gerät №5": "Gerät №5", "\u0085x": `\u0085x`,
 	} {
-		if got := Clean(text); got != want {
+		if got := clean(text); got != want {
 			t.Errorf("%q is shown as %q, want %q", text, got, want)
 		}
 	}
@@ -25,7 +25,7 @@ func FuzzTextFitsTheScreen(f *testing.F) {
 	f.Add(strings.Repeat("x", 300), 40, 39)
 	f.Fuzz(func(t *testing.T, text string, cells, indent int) {
 		cells, indent = max(cells%200, -cells%200, 2), max(indent%50, -indent%50)
-		text = Clean(text)
+		text = clean(text)
 		for _, r := range text {
 			if unicode.IsControl(r) {
 				t.Fatalf("%q holds the control character %U", text, r)

@@ -73,17 +73,17 @@ func (m *model) titleLine(now time.Time) string {
 	case !s.Silent.IsZero():
 		elapsed = "no response since " + s.Silent.Local().Format(time.TimeOnly)
 	case !s.Ended.IsZero():
-		elapsed = "ended after " + elapsed + ", " + Clean(s.How)
+		elapsed = "ended after " + elapsed + ", " + clean(s.How)
 	case m.finishing:
 		elapsed = "finishing, " + elapsed
 	case s.Progress != "":
-		elapsed = Clean(s.Progress) + m.theme.dot + elapsed
+		elapsed = clean(s.Progress) + m.theme.dot + elapsed
 	}
 	room := m.width - width(elapsed) - 1
 	if room < 4 {
 		return cut(elapsed, m.width, "")
 	}
-	title := m.theme.paint(styleHead, fit(Clean(m.title), room, m.theme.ellipsis))
+	title := m.theme.paint(styleHead, fit(clean(m.title), room, m.theme.ellipsis))
 	if !m.source.Silent.IsZero() {
 		elapsed = m.theme.paint(styleWarn, elapsed)
 	}
@@ -102,7 +102,7 @@ func (m *model) countLine() string {
 	left := m.width - len(text)
 	painted := cut(text, m.width, "")
 	for i, c := range m.counts {
-		word := fmt.Sprintf("%d %s", c.Nodes, Clean(c.State))
+		word := fmt.Sprintf("%d %s", c.Nodes, clean(c.State))
 		if i > 0 {
 			word = m.theme.dot + word
 		}
@@ -138,7 +138,7 @@ func (m *model) list(now time.Time) []string {
 	for i := m.top; i < end; i++ {
 		l := m.lines[i]
 		if l.row == nil {
-			lines = append(lines, m.theme.paint(styleHead, cut(Clean(l.head), m.width, m.theme.ellipsis)))
+			lines = append(lines, m.theme.paint(styleHead, cut(clean(l.head), m.width, m.theme.ellipsis)))
 			continue
 		}
 		lines = append(lines, m.nodeLine(l.row, i == m.chosen, now))
@@ -152,14 +152,14 @@ func (m *model) nodeLine(r *row, chosen bool, now time.Time) string {
 	if chosen && m.keys {
 		marker = "> "
 	}
-	name := fit(Clean(r.Name), m.nameWidth(), m.theme.ellipsis)
+	name := fit(clean(r.Name), m.nameWidth(), m.theme.ellipsis)
 	if chosen && m.keys {
 		name = m.theme.paint(styleChosen, name)
 	}
 	sign, style := m.theme.state(r.Node)
 	used := 2 + 2 + m.nameWidth() + 1 + stateWidth + 1 + spanWidth + 1
 	text := marker + m.theme.paint(style, sign) + " " + name + " " +
-		m.theme.paint(style, fit(Clean(r.State), stateWidth, m.theme.ellipsis)) + " " + fmt.Sprintf("%*s", spanWidth, r.span(now)) + " "
+		m.theme.paint(style, fit(clean(r.State), stateWidth, m.theme.ellipsis)) + " " + fmt.Sprintf("%*s", spanWidth, r.span(now)) + " "
 	if m.width >= wideEnough {
 		try := ""
 		if r.Attempts > 0 {
@@ -169,7 +169,7 @@ func (m *model) nodeLine(r *row, chosen bool, now time.Time) string {
 		used += tryWidth + 1
 	}
 	if used > m.width { // the screen is too narrow for columns
-		return cut(marker+sign+" "+fit(Clean(r.Name), m.nameWidth(), m.theme.ellipsis)+" "+Clean(r.State), m.width, m.theme.ellipsis)
+		return cut(marker+sign+" "+fit(clean(r.Name), m.nameWidth(), m.theme.ellipsis)+" "+clean(r.State), m.width, m.theme.ellipsis)
 	}
 	return text + m.message(r, m.width-used)
 }
@@ -189,7 +189,7 @@ func (m *model) message(r *row, cells int) string {
 		bar = m.theme.bar(p.Bytes, p.Total, barWidth) + " "
 		cells -= barWidth + 1
 	}
-	return bar + cut(Clean(r.statusText()), cells, m.theme.ellipsis)
+	return bar + cut(clean(r.statusText()), cells, m.theme.ellipsis)
 }
 
 func (m *model) footLines() int {
@@ -210,7 +210,7 @@ func (m *model) foot() []string {
 		if m.logged > 1 {
 			prefix = fmt.Sprintf("log (%d): ", m.logged)
 		}
-		lines = []string{m.theme.paint(styleWarn, cut(prefix+Clean(m.log[len(m.log)-1]), m.width, m.theme.ellipsis)), lines[0]}
+		lines = []string{m.theme.paint(styleWarn, cut(prefix+clean(m.log[len(m.log)-1]), m.width, m.theme.ellipsis)), lines[0]}
 	}
 	return lines[len(lines)-m.footLines():]
 }
@@ -251,7 +251,7 @@ func (m *model) keyWords() []string {
 	}
 	words := []string{"/ filter", "s sort: " + m.order.String(), "Enter details"}
 	if filter := m.filter; filter != "" {
-		words[0] = fmt.Sprintf("filter %q: %d of %d, Esc all", Clean(filter), m.shown, m.fleet.Len())
+		words[0] = fmt.Sprintf("filter %q: %d of %d, Esc all", clean(filter), m.shown, m.fleet.Len())
 	}
 	if m.owner {
 		words = append(words, "^C interrupt", "q plain lines")

@@ -76,8 +76,8 @@ func (o Observation) sizeFindings() (found []Finding) {
 	return found
 }
 
-// WithRemedies gives each finding about NOSPACE the one command that cures it.
-func (o Observation) WithRemedies(found []Finding) []Finding {
+// withRemedies gives each finding about NOSPACE the one command that cures it.
+func (o Observation) withRemedies(found []Finding) []Finding {
 	for i, f := range found {
 		if f.Code == EtcdAlarm && f.Subject == talos.AlarmNoSpace {
 			found[i].Hint = o.NoSpaceHint()

@@ -218,7 +218,7 @@ func Judge(o Observation) Verdict {
 	if !slices.ContainsFunc(o.Nodes, func(n Node) bool { return n.ControlPlane && n.answers() }) {
 		etcd = nil
 	}
-	v.Findings = slices.Concat(v.Findings, o.WithRemedies(etcd), o.podCIDRFindings(), o.networkFindings(), o.Warnings(), o.rotationFindings())
+	v.Findings = slices.Concat(v.Findings, o.withRemedies(etcd), o.podCIDRFindings(), o.networkFindings(), o.Warnings(), o.rotationFindings())
 	for i, f := range v.Findings {
 		f.Hint = Advise(f, advice.Subject{Cluster: o.Cluster, Node: f.Node, Host: hosts[f.Node]})
 		if f.Code == BMCKey {

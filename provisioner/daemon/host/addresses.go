@@ -11,8 +11,8 @@ import (
 	"github.com/talos-provision/provision/pxe/dhcp"
 )
 
-// Owners names the owner of each address in the inventory. No other machine may get these addresses.
-func Owners(nodes []inventory.Node) map[netip.Addr]string { return OwnersWith(nodes, nil) }
+// owners names the owner of each address in the inventory. No other machine may get these addresses.
+func owners(nodes []inventory.Node) map[netip.Addr]string { return OwnersWith(nodes, nil) }
 
 // OwnersWith is Owners with the addresses of other sources. It leaves out API endpoints, because one may be the lease of a
 // control plane or a load balancer, which must be able to renew it.
@@ -29,7 +29,7 @@ func OwnersWith(nodes []inventory.Node, others []inventory.AddressUse) map[netip
 
 // Taken lists the addresses that have an owner.
 func Taken(nodes []inventory.Node) []netip.Addr {
-	return slices.SortedFunc(maps.Keys(Owners(nodes)), netip.Addr.Compare)
+	return slices.SortedFunc(maps.Keys(owners(nodes)), netip.Addr.Compare)
 }
 
 // reservedCard returns the MAC in interface, or else the first of the node's MACs, or "".

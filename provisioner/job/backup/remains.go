@@ -38,7 +38,7 @@ func (r *Repository) Remains(publicKeys []string, keys *agekeys.Keyring) (_ Rema
 // Save returns only after it has read the copy back from the storage (I21). Its error is that of write, or an ErrStorage.
 func (r Remains) Save(ctx context.Context, node string, write func(io.Writer) error) (location string, err error) {
 	written := sha256.New()
-	location, err = r.repository.SaveRemains(ctx, node, func(to io.Writer) error {
+	location, err = r.repository.saveRemains(ctx, node, func(to io.Writer) error {
 		written.Reset()
 		return write(io.MultiWriter(to, written))
 	})

@@ -106,7 +106,7 @@ func storageContract(t *testing.T, c Config, rubbish func(keyed) int) {
 				t.Fatal(err)
 			}
 		}
-		remains := must(r.SaveRemains(t.Context(), "cp-1", writing("remains")))
+		remains := must(r.saveRemains(t.Context(), "cp-1", writing("remains")))
 		for i, text := range []string{"one", "two", "three"} {
 			if saved := r.save(uint64(i+1), text); len(saved.Warnings) > 0 || saved.Snapshot != must(r.Find(t.Context(), "")) {
 				t.Errorf("saved %+v, and the newest is %+v", saved, must(r.Find(t.Context(), "")))

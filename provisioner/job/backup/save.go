@@ -123,9 +123,9 @@ func (r *Repository) sweep(ctx context.Context) error {
 	return r.storage.sweep(ctx)
 }
 
-// SaveRemains stores the old database of a control plane before a restore clears it. It is encrypted like a snapshot,
+// saveRemains stores the old database of a control plane before a restore clears it. It is encrypted like a snapshot,
 // and is never listed or pruned.
-func (r *Repository) SaveRemains(ctx context.Context, node string, write func(io.Writer) error) (location string, err error) {
+func (r *Repository) saveRemains(ctx context.Context, node string, write func(io.Writer) error) (location string, err error) {
 	name := fmt.Sprintf("remains-%s-%s.db", stamp(time.Now()), node)
 	if r.encrypts {
 		name += ".age"

@@ -44,7 +44,7 @@ func (an *activeNodes) register(nodes ...*node) error {
 	defer an.mu.Unlock()
 	for _, n := range nodes {
 		if an.nodes[n.ID()] != nil {
-			return fmt.Errorf("work on %s: %w", n.ID(), ErrBusy)
+			return fmt.Errorf("work on %s: %w", n.ID(), errBusy)
 		}
 	}
 	for _, n := range nodes {

@@ -132,8 +132,8 @@ func TestI11AMachineIsWorkedOnByOneControllerWhateverItsName(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := l.run(c, l.request("a")); !errors.Is(err, ErrBusy) {
-		t.Errorf("the run ended with %v, want %v", err, ErrBusy)
+	if _, err := l.run(c, l.request("a")); !errors.Is(err, errBusy) {
+		t.Errorf("the run ended with %v, want %v", err, errBusy)
 	}
 	if deeds := l.deeds("", didArm, didOff, didOn); len(deeds) > 0 {
 		t.Errorf("the machine was touched %d times", len(deeds))

@@ -150,7 +150,7 @@ func (m *model) startRun(o *order, r Request) {
 		if errors.Is(err, errNoAPI) {
 			return // it has told of a cordon that stays, and judgeCordons looks at that
 		}
-		if err != nil && ctx.Err() == nil && !errors.Is(err, ErrBusy) && !errors.Is(err, context.Canceled) && !errors.Is(err, errKilled) {
+		if err != nil && ctx.Err() == nil && !errors.Is(err, errBusy) && !errors.Is(err, context.Canceled) && !errors.Is(err, errKilled) {
 			if _, epoch := m.w.controller(); epoch == 0 {
 				m.t.Errorf("a run of %s: %v", o.cluster, err)
 			}

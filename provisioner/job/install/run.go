@@ -81,8 +81,8 @@ type Request struct {
 	scope wipeScope
 }
 
-// ErrBusy is returned if another run works on the cluster or on one of the nodes.
-var ErrBusy = errors.New("another run is working on it")
+// errBusy is returned if another run works on the cluster or on one of the nodes.
+var errBusy = errors.New("another run is working on it")
 
 // run is a run that has not ended.
 type run struct {
@@ -194,7 +194,7 @@ func (env *environment) claimKeys(ctx context.Context, cluster, run string, keys
 	claim, err := env.opts.Store.Claim(ctx, keys, "run "+run)
 	switch {
 	case errors.Is(err, store.ErrClaimed):
-		return nil, nil, fmt.Errorf("run %s: %w: %w", cluster, ErrBusy, err)
+		return nil, nil, fmt.Errorf("run %s: %w: %w", cluster, errBusy, err)
 	case err != nil:
 		return nil, nil, err
 	}
@@ -303,7 +303,7 @@ func (c *Controller) beginRun(plan Plan) (*run, error) {
 	}
 	c.mu.Unlock()
 	if other != nil {
-		return nil, fmt.Errorf("run %s: %w: run %s has not finished", plan.Cluster, ErrBusy, other.ID)
+		return nil, fmt.Errorf("run %s: %w: run %s has not finished", plan.Cluster, errBusy, other.ID)
 	}
 	stored, _, err := c.env.opts.Store.BeginRun(plan.storedRun())
 	r.Run = stored

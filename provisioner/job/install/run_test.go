@@ -91,8 +91,8 @@ func TestARunIsRefusedWhileAnotherWorksOnItsClusterOrNodes(t *testing.T) {
 				before := len(l.deeds("", didArm, didOff, didOn))
 				events := len(l.events)
 				_, err = c.Run(t.Context(), plan)
-				if !errors.Is(err, ErrBusy) {
-					t.Errorf("error %v, want %v", err, ErrBusy)
+				if !errors.Is(err, errBusy) {
+					t.Errorf("error %v, want %v", err, errBusy)
 				}
 				if after := len(l.deeds("", didArm, didOff, didOn)); after != before || len(l.events) != events {
 					t.Errorf("%d requests and %d events of a run that was refused", after-before, len(l.events)-events)

@@ -124,7 +124,7 @@ const stepsRight = "(bootstrap steps)"
 
 func (sr *stepRunner) runDueSteps(ctx context.Context, r *run) error {
 	ctx, release, err := sr.env.claimKeys(ctx, r.Cluster, r.ID, []string{r.Cluster + "/" + stepsRight})
-	if errors.Is(err, ErrBusy) {
+	if errors.Is(err, errBusy) {
 		return stepsError{fmt.Errorf("another controller is running the bootstrap steps: %w", err)}
 	} else if err != nil {
 		return err

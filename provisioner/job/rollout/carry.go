@@ -29,21 +29,9 @@ func (r *Runner) Fitness(s Survey) []finding.Finding {
 		found = append(found, finding.Find(finding.CodeKubernetesAPI, "", "the Kubernetes API does not respond: %v", s.KubernetesErr))
 	}
 	if len(s.controlPlanes()) == 0 {
-		found = append(found, EtcdFindings(nil, s.Etcd, r.o.MaxRaftLag)...)
+		found = append(found, etcdFindings(nil, s.Etcd, r.o.MaxRaftLag)...)
 	}
 	return slices.Concat(found, withoutTwoMembers(p.healthFindings()), p.strangerFindings())
-}
-
-// Begin stores that the run has begun, and runs the step "before" of each hook around the upgrade. It must be
-// called before the first node is touched.
-func (r *Runner) Begin(ctx context.Context, first Record) error {
-	if err := r.saveRun(ctx, func(*Run) {}); err != nil {
-		return err
-	}
-	if err := r.tellSkips(ctx); err != nil {
-		return err
-	}
-	return r.runBeforeHooks(ctx, "", first)
 }
 
 // NewRecord returns the first record of a node in this run.

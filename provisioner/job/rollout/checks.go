@@ -56,7 +56,7 @@ func checkPath(p planner, m Machine, n *PlanNode) []finding.Finding {
 		return []finding.Finding{finding.Find(finding.CodeVersionUnknown, m.Name, "it runs %q, which is not a valid Talos version", m.Running.Version)}
 	}
 	stops, err := Path(running, p.Target, p.Releases)
-	var unknown *UnknownStopError
+	var unknown *unknownStopError
 	switch {
 	case errors.Is(err, ErrDowngrade) && p.Downgrade && running.JudgeAsTalos() != release.TooNew:
 		stops = []release.Version{p.Target} // checkCompatibility knows how far back the installer goes

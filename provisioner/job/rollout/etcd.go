@@ -10,9 +10,9 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// EtcdFindings returns the reasons why etcd cannot lose a control plane now: it is not healthy, or has exactly two members.
+// etcdFindings returns the reasons why etcd cannot lose a control plane now: it is not healthy, or has exactly two members.
 // LifecycleService.Upgrade checks none of that.
-func EtcdFindings(controlPlanes []string, etcd verdict.Etcd, maxLag uint64) []finding.Finding {
+func etcdFindings(controlPlanes []string, etcd verdict.Etcd, maxLag uint64) []finding.Finding {
 	found := fromVerdict(etcd.Findings(controlPlanes, maxLag)...)
 	if etcd.Err == nil && len(etcd.Members) == 2 {
 		found = append(found, finding.Find(finding.CodeEtcdTwo, "", "etcd has two members: it stops when one of them reboots"))
@@ -20,9 +20,9 @@ func EtcdFindings(controlPlanes []string, etcd verdict.Etcd, maxLag uint64) []fi
 	return found
 }
 
-// findEtcdProblems is EtcdFindings for a survey. A silent node has not told its role, so its member would look like a stray one.
+// findEtcdProblems is etcdFindings for a survey. A silent node has not told its role, so its member would look like a stray one.
 func (s Survey) findEtcdProblems(cluster string, maxLag uint64) []finding.Finding {
-	found := EtcdFindings(s.controlPlanes(), s.Etcd, maxLag)
+	found := etcdFindings(s.controlPlanes(), s.Etcd, maxLag)
 	machines := s.Machines
 	if s.unfiltered != nil {
 		machines = s.unfiltered

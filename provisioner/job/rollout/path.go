@@ -10,13 +10,13 @@ import (
 // ErrDowngrade is returned by Path if the target is older than the version that runs.
 var ErrDowngrade = errors.New("the target is older than the running version")
 
-// UnknownStopError is returned by Path if it must pass a minor version of which it knows no release.
-type UnknownStopError struct {
+// unknownStopError is returned by Path if it must pass a minor version of which it knows no release.
+type unknownStopError struct {
 	Major, Minor int
 }
 
 // Error implements error.
-func (e *UnknownStopError) Error() string {
+func (e *unknownStopError) Error() string {
 	return fmt.Sprintf("no release of Talos %d.%d is known, but it is a required intermediate version", e.Major, e.Minor)
 }
 
@@ -31,7 +31,7 @@ func Path(from, to release.Version, releases []release.Version) ([]release.Versi
 	case c < 0:
 		return nil, fmt.Errorf("%s to %s: %w", from, to, ErrDowngrade)
 	case to.Major != from.Major:
-		return nil, &UnknownStopError{Major: from.Major, Minor: from.Minor + 1}
+		return nil, &unknownStopError{Major: from.Major, Minor: from.Minor + 1}
 	}
 	var stops []release.Version
 	if own, found := newest(releases, from.Major, from.Minor); found && from.Minor < to.Minor && own.Compare(from) > 0 {
@@ -40,7 +40,7 @@ func Path(from, to release.Version, releases []release.Version) ([]release.Versi
 	for minor := from.Minor + 1; minor < to.Minor; minor++ {
 		stop, found := newest(releases, from.Major, minor)
 		if !found {
-			return nil, &UnknownStopError{Major: from.Major, Minor: minor}
+			return nil, &unknownStopError{Major: from.Major, Minor: minor}
 		}
 		stops = append(stops, stop)
 	}

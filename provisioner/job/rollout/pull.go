@@ -29,8 +29,8 @@ type Pull struct {
 	By                func(ctx context.Context, host, image string, progress func(string)) error
 }
 
-// PullAhead makes nodes pull images, except those that they have pulled for this process already.
-func (r *Runner) PullAhead(ctx context.Context, pulls []Pull) error {
+// pullAhead makes nodes pull images, except those that they have pulled for this process already.
+func (r *Runner) pullAhead(ctx context.Context, pulls []Pull) error {
 	var (
 		mu     sync.Mutex
 		failed = map[string]*pullFailure{}

@@ -81,9 +81,9 @@ func (e *rollout) awaitTurn(ctx context.Context) (Plan, error) {
 			pulls = append(pulls, t.Pulls...)
 		}
 		if plan.Repairs() { // another node may be unable to pull until then
-			return plan, e.PullAhead(ctx, slices.DeleteFunc(pulls, func(p Pull) bool { return p.Node != plan.tasks[0].Record.Node }))
+			return plan, e.pullAhead(ctx, slices.DeleteFunc(pulls, func(p Pull) bool { return p.Node != plan.tasks[0].Record.Node }))
 		}
-		if err := e.PullAhead(ctx, pulls); err != nil {
+		if err := e.pullAhead(ctx, pulls); err != nil {
 			return plan, err
 		}
 		probed := e.probeWorkers(ctx, plan)

@@ -21,7 +21,7 @@ func (r *Runner) Run(ctx context.Context) (result Result, err error) {
 	}
 	r.drains = newDrainChecks(r.o.Kubernetes)
 	defer func() { r.drains = nil }()
-	return r.Carry(ctx, func(ctx context.Context, _ []Record) ([]Record, []finding.Finding, error) {
+	return r.carry(ctx, func(ctx context.Context, _ []Record) ([]Record, []finding.Finding, error) {
 		e := rollout{Runner: r, running: map[string]Task{}, ended: make(chan outcome), finished: map[taskKey]bool{}}
 		found, err := e.rollOut(ctx)
 		return r.records(), slices.Concat(found, r.unrecovered.list(), r.coverage.describe()), err
@@ -32,9 +32,9 @@ func (r *Runner) Run(ctx context.Context) (result Result, err error) {
 // and the findings that stopped it.
 type Way func(ctx context.Context, records []Record) ([]Record, []finding.Finding, error)
 
-// Carry begins or resumes a run, calls way, and stores how the run ended. During that time, no other run of the cluster
+// carry begins or resumes a run, calls way, and stores how the run ended. During that time, no other run of the cluster
 // can begin.
-func (r *Runner) Carry(ctx context.Context, way Way) (result Result, err error) {
+func (r *Runner) carry(ctx context.Context, way Way) (result Result, err error) {
 	defer r.unlock(context.WithoutCancel(ctx))
 	for i, locker := range append([]Locker{r.o.Store}, r.o.Locks...) {
 		switch err := r.lock(ctx, locker); {

@@ -54,8 +54,8 @@ func (s Shortage) String() string {
 	return text
 }
 
-// InspectCommand returns the command that shows the cause.
-func (s Shortage) InspectCommand() string {
+// inspectCommand returns the command that shows the cause.
+func (s Shortage) inspectCommand() string {
 	switch {
 	case s.Pod == "":
 		return wording.Command("kubectl", "describe", "--namespace", s.Namespace, s.formatResource())
@@ -83,7 +83,7 @@ func (c Comparison) Advise() string {
 		return "check the Kubernetes API"
 	}
 	first := c.Shortages[0]
-	advice := "find the cause with `" + first.InspectCommand() + "`"
+	advice := "find the cause with `" + first.inspectCommand() + "`"
 	if c.Cordoned && first.Pod != "" && first.PodNode == "" {
 		advice = "the pod may need this node, which someone else has cordoned: " + wording.InlineCommand("kubectl", "uncordon", c.Node)
 	}

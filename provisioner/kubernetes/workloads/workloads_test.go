@@ -14,7 +14,7 @@ func TestAShellPassesATenantsNameToKubectlUnchanged(t *testing.T) {
 	owner := Ref{APIVersion: "rbac.authorization.k8s.io/v1", Kind: "Role", Namespace: "shop", Name: "db$(echo MARK) 'x'"}
 	want := "role.rbac.authorization.k8s.io/" + owner.Name
 
-	for _, command := range []string{owner.SkipCommand(true), owner.UnskipCommand(), Shortage{Ref: owner}.InspectCommand()} {
+	for _, command := range []string{owner.SkipCommand(true), owner.UnskipCommand(), Shortage{Ref: owner}.inspectCommand()} {
 		script := `kubectl() { printf '%s\n' "$@"; }; ` + command
 		output, err := exec.CommandContext(t.Context(), "sh", "-c", script).Output() //nolint:gosec // the command is what is tested
 		if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
-// Provenance differs between equal configs that have other sources. It may be logged.
-func Provenance(c machineconfig.Config) string {
+// provenance differs between equal configs that have other sources. It may be logged.
+func provenance(c machineconfig.Config) string {
 	var inputs [][]byte
 	if r := c.Of().Recipe; r != nil {
 		for _, p := range r.Parts {

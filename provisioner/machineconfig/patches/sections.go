@@ -8,9 +8,9 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
-// SectionOf returns the name of what stays in v1alpha1 if the keys of a kind do, or "" if it has none. listed means that it
+// sectionOf returns the name of what stays in v1alpha1 if the keys of a kind do, or "" if it has none. listed means that it
 // is one of inventory.LegacySections. For the others, it is enough that the patches keep their keys.
-func SectionOf(kind string) (name string, listed bool) {
+func sectionOf(kind string) (name string, listed bool) {
 	for _, s := range inventory.LegacySections() {
 		if slices.Contains(s.Kinds, kind) {
 			return s.Name, true
@@ -32,7 +32,7 @@ func SectionAt(kind string, path []string) (name string) {
 			kind = rows[0].Kind
 		}
 	}
-	name, _ = SectionOf(kind)
+	name, _ = sectionOf(kind)
 	return name
 }
 

@@ -20,7 +20,7 @@ import (
 )
 
 // wantsRuns reports whether the receiver wants the ends of runs.
-func (r Receiver) wantsRuns() bool { return slices.Contains(r.States, RunFinished) }
+func (r Receiver) wantsRuns() bool { return slices.Contains(r.States, runFinished) }
 
 // deliver sends a batch as one message, and repeats this until the receiver accepts it or it is too
 // old. An error means that nothing more can be sent.

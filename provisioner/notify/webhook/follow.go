@@ -168,7 +168,7 @@ func (f *follower) tellEvents(ctx context.Context) error {
 				return false
 			}
 			if e.Node == "" || mine(e.Cluster, e.Node) {
-				batch = append(batch, item{event: &Event{Seq: seq, Event: e}})
+				batch = append(batch, item{event: &event{Seq: seq, Event: e}})
 			}
 		}
 		seen = seq
@@ -211,7 +211,7 @@ func (f *follower) tellUnstored(ctx context.Context) error {
 
 	for _, e := range f.sender.opts.Store.Unstored() {
 		if f.to.wants(e) && !f.sentEarly[identify(e)] {
-			batch = append(batch, item{event: &Event{Event: e}})
+			batch = append(batch, item{event: &event{Event: e}})
 		}
 
 		if f.full(batch) {
@@ -229,7 +229,7 @@ func (f *follower) tellUnstored(ctx context.Context) error {
 }
 
 // identify returns what is the same for an event before and after it has got its number.
-func identify(e store.Event) string { return item{event: &Event{Event: e}}.id() }
+func identify(e store.Event) string { return item{event: &event{Event: e}}.id() }
 
 // full reports whether to send a batch. A chat gets several items at once.
 func (f *follower) full(batch []item) bool {

@@ -27,14 +27,14 @@ type Message struct {
 	Data any `json:"data"`
 }
 
-// Event is an event with its number.
-type Event struct {
+// event is an event with its number.
+type event struct {
 	Seq uint64 `json:"seq"`
 	store.Event
 }
 
-// Finished is the result of a run.
-type Finished struct {
+// finished is the result of a run.
+type finished struct {
 	Run      string    `json:"run"`
 	Cluster  string    `json:"cluster"`
 	Site     string    `json:"site,omitempty"`
@@ -60,8 +60,8 @@ const maxProblems = 20
 
 // item is a message: an event or the end of a run.
 type item struct {
-	event    *Event
-	finished *Finished
+	event    *event
+	finished *finished
 	kind     string // of the event's job; only a chat needs it
 }
 
@@ -115,8 +115,8 @@ func (r Receiver) wantsCluster(cluster string) bool {
 }
 
 // finishedOf derives the result of a run from the states of its nodes.
-func finishedOf(run store.Run, nodes []store.Node) *Finished {
-	f := &Finished{
+func finishedOf(run store.Run, nodes []store.Node) *finished {
+	f := &finished{
 		Run: run.ID, Cluster: run.Cluster, Site: run.Site, Started: run.Started, Finished: run.Finished,
 		States: map[string]int{}, Problems: []Problem{},
 	}

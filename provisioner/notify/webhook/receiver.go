@@ -28,8 +28,8 @@ const (
 	FormatSlack  Format = "slack"  // {"text": …}, as Slack, Mattermost and others take it
 )
 
-// RunFinished is the value in States for the end of a run.
-const RunFinished = "RunFinished"
+// runFinished is the value in States for the end of a run.
+const runFinished = "RunFinished"
 
 // healths are the values in States for changes of health.
 var healths = []string{
@@ -45,7 +45,7 @@ var backupTypes = map[string]string{
 // defaultStates are the states in which the work on a node ends, the end of a run, trouble with backups, and the changes
 // of health.
 var defaultStates = append([]string{
-	string(lifecycle.Failed), string(lifecycle.Held), string(lifecycle.Maintenance), string(lifecycle.Ready), string(lifecycle.Upgraded), RunFinished,
+	string(lifecycle.Failed), string(lifecycle.Held), string(lifecycle.Maintenance), string(lifecycle.Ready), string(lifecycle.Upgraded), runFinished,
 	string(lifecycle.BackupWarning), string(lifecycle.BackupFailed), string(lifecycle.BackupRecovered),
 }, healths...)
 
@@ -56,7 +56,7 @@ func knownStates() []string {
 	for _, state := range states {
 		known = append(known, string(state))
 	}
-	return slices.Concat(known, []string{RunFinished}, healths, slices.Sorted(maps.Keys(backupTypes)))
+	return slices.Concat(known, []string{runFinished}, healths, slices.Sorted(maps.Keys(backupTypes)))
 }
 
 // Receiver describes a receiver, and which messages it gets.
@@ -75,7 +75,7 @@ type Receiver struct {
 	// Clusters and Causes select messages. Empty means all. Messages without a cause, such as
 	// Ready, are always sent.
 	Clusters, Causes []string
-	// States are the states for which messages are sent, RunFinished, values of health, and events of backups.
+	// States are the states for which messages are sent, runFinished, values of health, and events of backups.
 	// Empty means those that end a run, all changes of health, and trouble with backups.
 	States []string
 	// CAFile contains authorities for the receiver's certificate. "" means those of the host.

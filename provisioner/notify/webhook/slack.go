@@ -67,7 +67,7 @@ func (i item) line() string {
 }
 
 // lines returns the summary of a run, and the nodes that failed or were held.
-func (f *Finished) lines() string {
+func (f *finished) lines() string {
 	counts := make([]string, 0, len(f.States))
 	for _, state := range slices.Sorted(maps.Keys(f.States)) {
 		counts = append(counts, fmt.Sprintf("%d %s", f.States[state], state))

@@ -22,7 +22,7 @@ func (p Policy) CheckReach(remedy Remedy, folder string, nodes []inventory.Node)
 	case !p.FromGit:
 		return nil
 	case p.Verified:
-		return p.Allowed.Misdirected(remedy, nodes)
+		return p.Allowed.misdirected(remedy, nodes)
 	}
 	return p.Allowed.Refusals(remedy, p.FindRepository(folder), folder, nodes)
 }

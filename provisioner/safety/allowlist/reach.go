@@ -87,8 +87,8 @@ func (a Allowed) Refusals(remedy Remedy, repository, folder string, nodes []inve
 	return a.refusals(remedy, fields, repository, folder, nodes)
 }
 
-// Misdirected is Refusals for a verified commit. It only judges where secrets are sent.
-func (a Allowed) Misdirected(remedy Remedy, nodes []inventory.Node) inventory.Findings {
+// misdirected is Refusals for a verified commit. It only judges where secrets are sent.
+func (a Allowed) misdirected(remedy Remedy, nodes []inventory.Node) inventory.Findings {
 	return a.refusals(remedy, slices.DeleteFunc(slices.Clone(fields), func(f field) bool { return !f.kind.destination }), "", "", nodes)
 }
 

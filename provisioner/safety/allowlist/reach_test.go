@@ -231,7 +231,7 @@ func TestASecretOnlyGoesToAListedDestination(t *testing.T) {
 		if err := a.Check(); err != nil {
 			t.Error(err)
 		}
-		if unverified, verified := a.Refusals(Remedy{}, "/repository", "/repository/nodes", nodes), a.Misdirected(Remedy{}, nodes); unverified.HasErrors() != tt.refused || verified.HasErrors() != tt.refused {
+		if unverified, verified := a.Refusals(Remedy{}, "/repository", "/repository/nodes", nodes), a.misdirected(Remedy{}, nodes); unverified.HasErrors() != tt.refused || verified.HasErrors() != tt.refused {
 			t.Errorf("%s: %s with %q allowed: found %v and %v, want it refused: %t", tt.field, tt.value, tt.allowed, unverified, verified, tt.refused)
 		}
 	}

@@ -54,7 +54,7 @@ func (w Wait) Await(ctx context.Context) (waited bool, err error) {
 			return waited, nil
 		}
 		if !waited || hasProgressed {
-			if err := w.Tell("waiting: " + strings.Join(Texts(found), "; ") + Until(w.Since.Add(patience))); err != nil {
+			if err := w.Tell("waiting: " + strings.Join(texts(found), "; ") + Until(w.Since.Add(patience))); err != nil {
 				return waited, err
 			}
 		}
@@ -72,8 +72,8 @@ func countLeft(found []Obstacle) (left int) {
 	return left
 }
 
-// Texts returns the text of each obstacle.
-func Texts(found []Obstacle) []string {
+// texts returns the text of each obstacle.
+func texts(found []Obstacle) []string {
 	texts := make([]string, 0, len(found))
 	for _, o := range found {
 		texts = append(texts, o.Text)

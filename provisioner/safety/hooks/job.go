@@ -72,7 +72,7 @@ func (j jobFile) run(ctx context.Context, s *Set, step, node string) error {
 	if err != nil {
 		return err
 	}
-	return cluster.RunJobManifest(ctx, kubernetes.Manifest{Object: manifest, Public: j.isPublic()}, s.Poll)
+	return cluster.RunJob(ctx, kubernetes.Manifest{Object: manifest, Public: j.isPublic()}, s.Poll)
 }
 
 // setEnvironment adds variables to the environment of each container.

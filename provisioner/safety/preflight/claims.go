@@ -158,5 +158,5 @@ func ListStranded(m *observation.Machine, action Action, consent Consent) (names
 // MayHoldClaims reports whether the installation of a machine in maintenance mode overwrites anything but another operating
 // system. Only then is it worth asking Kubernetes.
 func MayHoldClaims(m *observation.Machine) bool {
-	return slices.ContainsFunc(Losses(m, Configure), func(l Loss) bool { return len(l.Volumes) > 0 && !Boots(l.Volumes) })
+	return slices.ContainsFunc(Losses(m, Configure), func(l Loss) bool { return len(l.Volumes) > 0 && !boots(l.Volumes) })
 }

@@ -32,8 +32,8 @@ type Data struct {
 	unread bool
 }
 
-// FindData returns the user's data that an action destroys, whether or not the consent names it.
-func FindData(m *observation.Machine, action Action, consent Consent) []Data {
+// findData returns the user's data that an action destroys, whether or not the consent names it.
+func findData(m *observation.Machine, action Action, consent Consent) []Data {
 	r := request{m, action, consent}
 	if consent.NoWipe && action&wipes != 0 {
 		return nil
@@ -46,7 +46,7 @@ func FindData(m *observation.Machine, action Action, consent Consent) []Data {
 
 // DescribeData completes the Losses of a plan with the data that the machine's disks do not show, such as claims.
 func DescribeData(m *observation.Machine, action Action, consent Consent) (texts []string) {
-	for _, d := range FindData(m, action, consent) {
+	for _, d := range findData(m, action, consent) {
 		if !d.listed {
 			texts = append(texts, d.Text)
 		}
@@ -58,7 +58,7 @@ func DescribeData(m *observation.Machine, action Action, consent Consent) (texts
 // NameData returns the value of --wipe-volumes with which an action passes.
 func NameData(m *observation.Machine, action Action, consent Consent) []string {
 	names := slices.Clone(consent.Volumes)
-	for _, d := range FindData(m, action, consent) {
+	for _, d := range findData(m, action, consent) {
 		names = append(names, d.Name)
 	}
 
@@ -95,7 +95,7 @@ func unnamedData(r request) (text, hint string) {
 		return fmt.Sprintf("its claims cannot be read with the file of --kubeconfig: %v", r.Claims.Err), "omit that flag, or let the file lead to a running API server of this cluster"
 	}
 
-	unnamed := slices.DeleteFunc(FindData(r.Machine, r.action, r.consent), func(d Data) bool { return r.accepts(d.Name) })
+	unnamed := slices.DeleteFunc(findData(r.Machine, r.action, r.consent), func(d Data) bool { return r.accepts(d.Name) })
 	if len(unnamed) == 0 {
 		return "", ""
 	}
@@ -158,7 +158,7 @@ func (r request) findWiped() wiped {
 		}
 
 		w.disks = append(w.disks, loss.Disk)
-		if slices.ContainsFunc(loss.Volumes, isForeign) && !Boots(loss.Volumes) {
+		if slices.ContainsFunc(loss.Volumes, isForeign) && !boots(loss.Volumes) {
 			w.used = append(w.used, loss.Disk)
 		}
 	}
@@ -187,8 +187,8 @@ func isForeign(v talos.Volume) bool { return v.Kind == talos.ForeignVolume }
 
 func isEphemeral(v talos.Volume) bool { return v.Kind == talos.SystemVolume && v.Name == ephemeral }
 
-// Boots reports whether the volumes of a disk are those of another operating system.
-func Boots(volumes []talos.Volume) bool {
+// boots reports whether the volumes of a disk are those of another operating system.
+func boots(volumes []talos.Volume) bool {
 	return slices.ContainsFunc(volumes, func(v talos.Volume) bool { return v.Boots })
 }
 
@@ -269,7 +269,7 @@ func (w wiped) findVolumes() (found []Data) {
 func (w wiped) replaces(disk string) bool {
 	isFirst := w.action == Configure && !w.Known.HasBeenInstalled()
 
-	return isFirst && (w.consent.Shown || Boots(on(w.all, disk)))
+	return isFirst && (w.consent.Shown || boots(on(w.all, disk)))
 }
 
 // findDeclared returns the volumes of the machine config, which may be on any disk.

@@ -6,9 +6,9 @@ import (
 	"sync"
 )
 
-// ErrStopped means that the scan ended early, because several BMCs in a row refused the
+// errStopped means that the scan ended early, because several BMCs in a row refused the
 // credentials.
-var ErrStopped = errors.New("not queried: the scan was stopped")
+var errStopped = errors.New("not queried: the scan was stopped")
 
 // maxRefusals is how many refusals in a row end the scan.
 const maxRefusals = 3
@@ -34,7 +34,7 @@ func (g *gate) enter(ctx context.Context) error {
 		g.mu.Lock()
 		if g.stopped {
 			g.mu.Unlock()
-			return ErrStopped
+			return errStopped
 		}
 		if g.inFlight+g.refused < maxRefusals+g.proven {
 			g.inFlight++

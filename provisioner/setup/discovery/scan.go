@@ -162,7 +162,7 @@ func (r *run) isStopped() bool {
 func (r *run) ask(ctx context.Context, job Job) Sighting {
 	s := Sighting{Job: job}
 	if r.isStopped() {
-		s.Status, s.Err = NotAsked, ErrStopped
+		s.Status, s.Err = NotAsked, errStopped
 		return s
 	}
 	if err := r.knock(ctx, job.Target); err != nil {
@@ -173,7 +173,7 @@ func (r *run) ask(ctx context.Context, job Job) Sighting {
 	switch {
 	case s.Err == nil:
 		s.Status = Answered
-	case errors.Is(s.Err, ErrStopped):
+	case errors.Is(s.Err, errStopped):
 		s.Status = NotAsked
 	case errors.Is(s.Err, bmc.ErrUnauthorized):
 		s.Status = Refused

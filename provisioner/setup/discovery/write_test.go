@@ -102,7 +102,7 @@ func TestTheGateOpensWithSuccess(t *testing.T) {
 	if !g.leave(refused) {
 		t.Error("does not stop after 3 refusals")
 	}
-	if err := g.enter(t.Context()); !errors.Is(err, ErrStopped) {
+	if err := g.enter(t.Context()); !errors.Is(err, errStopped) {
 		t.Errorf("lets one pass after the stop: %v", err)
 	}
 }

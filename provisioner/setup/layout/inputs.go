@@ -134,8 +134,8 @@ func (in *Inputs) References(file string) References {
 	return r
 }
 
-// PlainBundle reports whether the keys are in a file of the folder that git ignores.
-func (in *Inputs) PlainBundle() bool {
+// plainBundle reports whether the keys are in a file of the folder that git ignores.
+func (in *Inputs) plainBundle() bool {
 	return samePath(in.bundle.path, in.path(machineconfig.SecretsFile))
 }
 

@@ -13,7 +13,7 @@ import (
 // directory of the copy, or "" if none is needed.
 func (in *Inputs) KeepCopy(set *fileset.Set, from machineconfig.Cluster, files machineconfig.Files) (string, error) {
 	isNew := slices.ContainsFunc(set.Files(), func(f fileset.File) bool { return f.Path == in.bundle.path })
-	if !isNew && !in.PlainBundle() {
+	if !isNew && !in.plainBundle() {
 		return "", nil
 	}
 

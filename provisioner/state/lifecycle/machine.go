@@ -25,10 +25,10 @@ type Transition[R any] struct {
 // Handler does the work of one state and returns the next transition. If it returns an error, the node
 // fails. There are two exceptions. An error of the state store ends the work on all nodes. After the end
 // of ctx, the node keeps its stored state.
-type Handler[N Node[R], R any] func(ctx context.Context, n N) (Transition[R], error)
+type Handler[N node[R], R any] func(ctx context.Context, n N) (Transition[R], error)
 
-// Node is what Drive takes from state to state.
-type Node[R any] interface {
+// node is what Drive takes from state to state.
+type node[R any] interface {
 	State() State
 	// Ended reports whether the work on the node has ended.
 	Ended() bool
@@ -41,7 +41,7 @@ type Node[R any] interface {
 // Drive calls the handler of the node's state and enters the transition that it returns, until the node
 // or ctx has ended. It only returns errors of the state store, because no work may continue without the
 // store.
-func Drive[N Node[R], R any](ctx context.Context, n N, handlers map[State]Handler[N, R]) error {
+func Drive[N node[R], R any](ctx context.Context, n N, handlers map[State]Handler[N, R]) error {
 	for !n.Ended() {
 		next, err := handle(ctx, n, handlers)
 		if err == nil {
@@ -64,7 +64,7 @@ func Drive[N Node[R], R any](ctx context.Context, n N, handlers map[State]Handle
 
 // handle calls the handler of the node's state. A fault of the program fails this node, and not the process, which may
 // serve other machines.
-func handle[N Node[R], R any](ctx context.Context, n N, handlers map[State]Handler[N, R]) (next Transition[R], err error) {
+func handle[N node[R], R any](ctx context.Context, n N, handlers map[State]Handler[N, R]) (next Transition[R], err error) {
 	handler, known := handlers[n.State()]
 	if !known {
 		return next, fmt.Errorf("this version of provision cannot continue from the state %s", n.State())

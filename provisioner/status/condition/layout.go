@@ -36,14 +36,14 @@ type Entry struct {
 
 // The labels that are not the case of an alternative.
 const (
-	LabelNext  = "next"
-	LabelThen  = "then"
-	LabelLater = "later"
+	labelNext  = "next"
+	labelThen  = "then"
+	labelLater = "later"
 )
 
 // IsAlternative reports whether the label of the entry names a case.
 func (e Entry) IsAlternative() bool {
-	return !slices.Contains([]string{LabelNext, LabelThen, LabelLater}, e.Label)
+	return !slices.Contains([]string{labelNext, labelThen, labelLater}, e.Label)
 }
 
 // Arrange returns a section for each blocker. Only the first has a next step, and no command is repeated.
@@ -52,9 +52,9 @@ func Arrange(c api.Condition) []Section {
 	isShown := map[string]bool{}
 
 	for i, b := range c.Blockers {
-		label := LabelLater
+		label := labelLater
 		if i == 0 {
-			label = LabelNext
+			label = labelNext
 		}
 
 		s := arrangeBlocker(b, label)
@@ -90,7 +90,7 @@ func arrangeBlocker(b api.Blocker, label string) Section {
 	text := advice.BreakLines(b.Step.Text)
 	if b.Step.Code == advice.StepByHand {
 		s.add(Entry{Label: label, Work: text})
-		s.add(Entry{Label: LabelThen, Step: b.Step})
+		s.add(Entry{Label: labelThen, Step: b.Step})
 	} else {
 		s.Notes = text
 		s.add(Entry{Label: label, Step: b.Step})
@@ -115,7 +115,7 @@ func (s *Section) referToHealth(cluster string) {
 		s.Entries[0].Label = "if no node is down"
 	}
 
-	check := Entry{Label: LabelNext, Step: advice.Health.Of(cluster).Run().As(advice.StepInspect)}
+	check := Entry{Label: labelNext, Step: advice.Health.Of(cluster).Run().As(advice.StepInspect)}
 	s.Entries = slices.Insert(s.Entries, 0, check)
 }
 

@@ -182,7 +182,7 @@ func (c *cluster) health() api.ClusterHealth {
 		v.Findings = append(v.Findings, f)
 	}
 	v.Status = verdict.StatusOf(v.Findings)
-	h := Describe(c.name, v)
+	h := describe(c.name, v)
 	h.Quorum = c.findQuorum()
 	if h.Status == api.ClusterHealthy && slices.ContainsFunc(c.nodes, func(n *node) bool { return n.working }) {
 		h.Status = api.ClusterProgressing
@@ -190,8 +190,8 @@ func (c *cluster) health() api.ClusterHealth {
 	return h
 }
 
-// Describe returns a verdict as the API has it.
-func Describe(cluster string, v verdict.Verdict) api.ClusterHealth {
+// describe returns a verdict as the API has it.
+func describe(cluster string, v verdict.Verdict) api.ClusterHealth {
 	h := api.ClusterHealth{Cluster: cluster, Status: api.ClusterStatus(v.Status), Checked: time.Now().UTC()}
 	for _, f := range v.Findings {
 		h.Findings = append(h.Findings, api.HealthIssue{Code: string(f.Code), Status: api.ClusterStatus(f.Status), Node: f.Node, Subject: f.Subject, Text: f.Text, Hint: f.Hint})

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// MaxLayers allows for an archive of an armored, encrypted and compressed file, twice over.
-	MaxLayers = 8
+	// maxLayers allows for an archive of an armored, encrypted and compressed file, twice over.
+	maxLayers = 8
 	// maxSize is twice the largest quota that etcd supports (server/storage/quota.go, MaxQuotaBytes).
 	maxSize = 16 << 30
 	// headSize is what a layer can look ahead. An age header with hundreds of post-quantum recipients fits.
@@ -96,8 +96,8 @@ func (s *Stream) enter(f format, depth int) error {
 		}
 		return unsupported("it is, or contains, "+f.name, command)
 	}
-	if depth == MaxLayers {
-		return unsupported(fmt.Sprintf("it has more than %d layers, and the next one is %s", MaxLayers, f.name), s.outermost.command)
+	if depth == maxLayers {
+		return unsupported(fmt.Sprintf("it has more than %d layers, and the next one is %s", maxLayers, f.name), s.outermost.command)
 	}
 	outer := s.layer
 	explain := func(err error) error {

@@ -133,9 +133,9 @@ func TestExpansionAndDepthAreLimited(t *testing.T) {
 		}
 	}
 	data := payload(100)
-	for depth := 1; depth <= MaxLayers+1; depth++ {
+	for depth := 1; depth <= maxLayers+1; depth++ {
 		data = gzipped(data)
-		if _, err := unpack(bytes.NewReader(data), key, limit); errors.Is(err, ErrUnsupported) != (depth > MaxLayers) {
+		if _, err := unpack(bytes.NewReader(data), key, limit); errors.Is(err, ErrUnsupported) != (depth > maxLayers) {
 			t.Errorf("%d layers: %v", depth, err)
 		}
 	}
