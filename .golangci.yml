@@ -102,11 +102,11 @@ linters:
       - text: G124
         path: ^provisioner/web/login\.go$
       - text: G204
-        path: ^(cmd/provision/cli/(console|guard)|internal/system/program)(_linux)?\.go$
+        path: ^(cmd/provision/cli/(machinecmd/console|session/guard)|internal/system/program)(_linux)?\.go$
       - text: G402
         path: ^(bmc/tls|provisioner/talos/handshake)\.go$
       - text: G404
-        path: ^(bmc/rest|inventory/source/git|provisioner/(web/pace|notify/webhook/deliver)|pxe/httpboot/handler)\.go$
+        path: ^(bmc/rest|inventory/source/git|provisioner/(api/client/pace|notify/webhook/deliver)|pxe/httpboot/handler)\.go$
       - text: G703|G704
         path: ^(provisioner/web/dashboard/(files|live)|pxe/httpboot/binary)\.go$
 formatters:
