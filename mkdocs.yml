@@ -142,6 +142,7 @@ nav:
   - reference/comparison.md
 - Contributing:
   - contributing/architecture.md
+  - contributing/internals.md
   - contributing/testing.md
   - contributing/stand-ins.md
   - contributing/recipes.md
