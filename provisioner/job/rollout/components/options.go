@@ -15,7 +15,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-//go:generate go run -C ../../../tools/kubeoptions . -first 30 -last 38 -o ../../provisioner/job/rollout/components/removed.txt
+//go:generate go run -C ../../../../tools/kubeoptions . -first 30 -last 38 -o ../../provisioner/job/rollout/components/removed.txt
 //go:embed removed.txt
 var removedText string
 
