@@ -86,6 +86,23 @@ func inspectUntil(t *testing.T, admin talos.Admin, host string, wanted func(talo
 	}
 }
 
+// probeUntil probes a host until it is what is wanted.
+func probeUntil(ctx context.Context, t *testing.T, host string, wanted func(talos.Observation) bool) {
+	t.Helper()
+	for {
+		o := talos.Prober{}.Probe(ctx, host)
+		if wanted(o) {
+			return
+		}
+
+		select {
+		case <-ctx.Done():
+			t.Fatalf("the node did not become what is wanted: %+v", o)
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+}
+
 // isSerial accepts only the machine with this serial.
 func isSerial(serial string) func(talos.Observation) error {
 	return func(o talos.Observation) error {
@@ -110,9 +127,7 @@ func TestANodeFromMaintenanceToReady(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 
-			if _, err := prober.Await(ctx, addresses(host), isUp); err != nil {
-				t.Fatal(err)
-			}
+			probeUntil(ctx, t, host, talos.Observation.Up)
 			disks, err := prober.Disks(ctx, host)
 			if err != nil || len(disks) != 1 || disks[0].DevPath != "/dev/vda" || disks[0].Size != 20<<30 {
 				t.Fatalf("disks = %+v, %v", disks, err)
@@ -127,9 +142,7 @@ func TestANodeFromMaintenanceToReady(t *testing.T) {
 					t.Fatalf("dry run %t: %v", dryRun, err)
 				}
 			}
-			if _, err := prober.Await(ctx, addresses(host), func(o talos.Observation) bool { return o.State == talos.Configured }); err != nil {
-				t.Fatal(err)
-			}
+			probeUntil(ctx, t, host, func(o talos.Observation) bool { return o.State == talos.Configured })
 			joinsItsCluster(ctx, t, admin, host)
 
 			// siderolabs/talos#6696: the node has a config now, whatever it boots from.
@@ -182,19 +195,18 @@ func joinsItsCluster(ctx context.Context, t *testing.T, admin talos.Admin, host 
 	inspectUntil(t, admin, host, func(after talos.Running) bool { return after.BootID != "" && after.BootID != r.BootID && after.Ready })
 }
 
-// siderolabs/talos#9232: a machine that halts because Talos is on its disk never answers. The wait
+// siderolabs/talos#9232: a machine that halts because Talos is on its disk never answers. The probe
 // must end, and the error must say that the port was closed.
-func TestIssue9232TheWaitForAHaltedMachineEnds(t *testing.T) {
+func TestIssue9232AHaltedMachineHasAClosedPort(t *testing.T) {
 	t.Parallel()
 	const host = "127.77.3.9"
 	cfg := config("v1.13.9")
 	cfg.Address, cfg.Cmdline = host, "talos.platform=metal talos.halt_if_installed=1"
 	cfg.Disk = talosnode.NewDisk(talosnode.DiskState{Device: "/dev/vda", Version: "v1.12.11", MachineConfig: newCluster(t).config(t, machinetype.TypeWorker)}, nil)
 	startNode(t, talosnode.Start, cfg)
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	o, err := talos.Prober{}.Await(ctx, addresses(host), func(talos.Observation) bool { cancel(); return false })
-	if o.State != talos.Unreachable || !errors.Is(err, context.Canceled) || !errors.Is(o.Err, syscall.ECONNREFUSED) {
-		t.Errorf("observation = %+v, %v", o, err)
+
+	o := talos.Prober{}.Probe(t.Context(), host)
+	if o.State != talos.Unreachable || !errors.Is(o.Err, syscall.ECONNREFUSED) {
+		t.Errorf("observation = %+v", o)
 	}
 }

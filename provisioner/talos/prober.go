@@ -26,14 +26,9 @@ type Prober struct {
 // because an open connection hangs for minutes after a kexec (siderolabs/talos#14242). It never
 // takes longer than Timeout.
 func (p Prober) Probe(ctx context.Context, host string) Observation {
-	return p.probe(ctx, host, p.timeout())
-}
-
-// probe is Probe with a separate limit for the connection.
-func (p Prober) probe(ctx context.Context, host string, patience time.Duration) Observation {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout())
 	defer cancel()
-	o, session := p.open(ctx, host, patience)
+	o, session := p.open(ctx, host)
 	if session == nil {
 		return o
 	}
@@ -49,9 +44,9 @@ func (p Prober) probe(ctx context.Context, host string, patience time.Duration) 
 
 // open examines host. If it is a node in maintenance mode, it also returns the session that was
 // used. Otherwise the session is nil.
-func (p Prober) open(ctx context.Context, host string, patience time.Duration) (Observation, *session) {
+func (p Prober) open(ctx context.Context, host string) (Observation, *session) {
 	o := Observation{Host: host}
-	conn, seen, err := handshake(ctx, addressOf(host, p.Port), patience)
+	conn, seen, err := handshake(ctx, addressOf(host, p.Port), p.timeout())
 	if err != nil {
 		o.Err = err
 		return o, nil
@@ -80,7 +75,7 @@ func (p Prober) open(ctx context.Context, host string, patience time.Duration) (
 // openMaintenance is open for calls that only a node in maintenance mode answers. The error begins
 // with what the caller wants to do.
 func (p Prober) openMaintenance(ctx context.Context, host, what string) (Observation, *session, error) {
-	o, session := p.open(ctx, host, p.timeout())
+	o, session := p.open(ctx, host)
 	switch {
 	case o.State == Configured:
 		return o, nil, fmt.Errorf("%s: %s already has a machine config and requires a client certificate: %w", what, host, ErrNotInMaintenance)

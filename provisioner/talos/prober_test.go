@@ -254,12 +254,10 @@ func otherTLS(version uint16) func(*testing.T) int {
 	}
 }
 
-func listen(t *testing.T) net.Listener { return listenAt(t, "127.0.0.1:0") }
-
-func listenAt(t *testing.T, address string) net.Listener {
+func listen(t *testing.T) net.Listener {
 	t.Helper()
 	var config net.ListenConfig
-	l, err := config.Listen(t.Context(), "tcp", address)
+	l, err := config.Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
