@@ -77,11 +77,6 @@ func (d *digester) digest(ctx context.Context, folder string, visit func(folder 
 	return "sha256:" + hex.EncodeToString(w.sum.Sum(nil)), nil
 }
 
-// Digest returns the ID that a generation of a folder has.
-func Digest(ctx context.Context, folder string) (string, error) {
-	return DirectoryOptions{Path: folder}.Digest(ctx)
-}
-
 // Digest returns the ID that a generation has with the Path and the Credentials of these options.
 func (o DirectoryOptions) Digest(ctx context.Context) (string, error) {
 	d := &directory{options: o, folder: o.Path, digester: digester{maxBytes: DefaultMaxBytesOfFolder}, loader: inventory.NewLoader(o.Path)}

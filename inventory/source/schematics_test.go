@@ -31,7 +31,7 @@ func TestAChangeOfASchematicFileBesideTheFolderIsANewGeneration(t *testing.T) {
 	write(t, dir, map[string]string{"configs/s.yaml": withArg("two")})
 	second := w.until(t, "the other argument", hasArg("two"))
 	stop()
-	if id, err := source.Digest(t.Context(), second.Folder); err != nil || id != second.ID {
+	if id, err := (source.DirectoryOptions{Path: second.Folder}).Digest(t.Context()); err != nil || id != second.ID {
 		t.Errorf("the digest is %s (%v), and the generation %s", id, err, second.ID)
 	}
 

@@ -34,21 +34,10 @@ type Blocker struct {
 // String returns the pod and the reason.
 func (b Blocker) String() string { return fmt.Sprintf("%s (%s)", b.Pod, b.Why) }
 
-// DrainCheck returns the pods of a node that Drain with the same options could not evict now. It changes
-// nothing.
-func (c *Cluster) DrainCheck(ctx context.Context, node string, o DrainOptions) ([]Blocker, error) {
-	all, err := c.blockers(ctx, node, o)
-	return all[node], err
-}
-
-// DrainChecks is DrainCheck for all nodes. It needs no more requests than for one node.
+// DrainChecks returns the pods of each node that Drain with the same options could not evict now. It
+// changes nothing, and needs no more requests than for one node.
 func (c *Cluster) DrainChecks(ctx context.Context, o DrainOptions) (map[string][]Blocker, error) {
-	return c.blockers(ctx, "", o)
-}
-
-// blockers returns the blockers of one node, or of all nodes if it is empty.
-func (c *Cluster) blockers(ctx context.Context, node string, o DrainOptions) (map[string][]Blocker, error) {
-	s, err := c.snapshotWithBudgets(ctx, node)
+	s, err := c.snapshotWithBudgets(ctx, "")
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -13,12 +12,12 @@ import (
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 )
 
-// verdict is a pod, and what DrainCheck and the API server must say about its eviction.
+// verdict is a pod, and what DrainChecks and the API server must say about its eviction.
 type verdict struct {
 	name    string
 	pod     kubeapi.Pod
 	budgets []kubeapi.Budget
-	// blocked, never and why are the expected result of DrainCheck. why is a part of the text.
+	// blocked, never and why are the expected result of DrainChecks. why is a part of the text.
 	blocked, never bool
 	why            string
 	// bare means that the pod has no controller. The API server evicts such a pod.
@@ -63,7 +62,7 @@ var checkScenarios = []scenario{
 			})
 		}
 	}},
-	{"tells all nodes at the same time as each", func(t *testing.T, l lab) {
+	{"tells all nodes at the same time", func(t *testing.T, l lab) {
 		space := l.namespace(t, "check-all")
 		for _, name := range []string{"check-all-1", "check-all-2"} {
 			must(t, l.AddPod(t.Context(), kubeapi.Pod{Namespace: space, Name: name, Node: l.node(t, name)}))
@@ -72,10 +71,8 @@ var checkScenarios = []scenario{
 		all, err := l.cluster.DrainChecks(t.Context(), kubernetes.DrainOptions{})
 		must(t, err)
 		for _, node := range []string{"check-all-1", "check-all-2"} {
-			one, err := l.cluster.DrainCheck(t.Context(), node, kubernetes.DrainOptions{})
-			must(t, err)
-			if diff := cmp.Diff(one, all[node]); diff != "" || len(one) != 1 {
-				t.Errorf("%s: %v: %s", node, one, diff)
+			if found := all[node]; len(found) != 1 || found[0].Pod != space+"/"+node || found[0].Node != node {
+				t.Errorf("%s: %+v", node, found)
 			}
 		}
 		if unscheduled, there := all[""]; there {
@@ -100,8 +97,9 @@ func (v verdict) check(t *testing.T, l lab) {
 		b.Namespace = space
 		must(t, l.AddBudget(t.Context(), b))
 	}
-	found, err := l.cluster.DrainCheck(t.Context(), node, kubernetes.DrainOptions{})
+	all, err := l.cluster.DrainChecks(t.Context(), kubernetes.DrainOptions{})
 	must(t, err)
+	found := all[node]
 	if len(found) > 1 || (len(found) == 1) != v.blocked {
 		t.Fatalf("the check finds %v", found)
 	}
@@ -127,7 +125,7 @@ var accessScenarios = []scenario{
 		reader := l.as(t, "reader", "nobodies")
 		_, nodes := reader.Nodes(t.Context())
 		_, cordon := reader.Cordon(t.Context(), node, "run-1", "reason")
-		_, check := reader.DrainCheck(t.Context(), node, kubernetes.DrainOptions{})
+		_, check := reader.DrainChecks(t.Context(), kubernetes.DrainOptions{})
 		_, lock := reader.Lock(t.Context(), kubernetes.LockOptions{Holder: "reader"})
 		for what, err := range map[string]error{
 			"Kubernetes nodes": nodes, "cordon the node access-forbidden": cordon, "uncordon the node access-forbidden": reader.Uncordon(t.Context(), node),

@@ -30,7 +30,7 @@ type DrainOptions struct {
 	// Bare also evicts pods without a controller. Nothing creates them again.
 	Bare bool
 	// AskOperators refuses to drain a node with a pod whose operator will never allow its eviction, such as the only
-	// instance of a CloudNativePG cluster. DrainCheck then also refuses a pod whose budget has no owner, and cannot open.
+	// instance of a CloudNativePG cluster. DrainChecks then also refuses a pod whose budget has no owner, and cannot open.
 	AskOperators bool
 	// Retry is the time until the next attempt after a budget forbade an eviction. 0 means 5 seconds, as
 	// for kubectl.

@@ -175,13 +175,13 @@ func TestP8ProxyAndBootPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = conn.Close() }()
-	c := &relay{t: t, conn: conn, to: s.bootAddr()}
+	c := &relay{t: t, conn: conn, to: s.bound(true)}
 	c.send(packet{ciaddr: "127.10.0.57", options: with(request, uefi())}.bytes())
 	ack, from := c.receive()
 	wantType(t, ack, dhcpv4.MessageTypeAck)
 	wantOption(t, ack, 67, []byte("snponly.efi\x00"))
 	wantOption(t, ack, 60, []byte("PXEClient"))
-	if from != s.bootAddr() || ack.BootFileName != "snponly.efi" || ack.ClientIPAddr.String() != "127.10.0.57" {
+	if from != s.bound(true) || ack.BootFileName != "snponly.efi" || ack.ClientIPAddr.String() != "127.10.0.57" {
 		t.Errorf("from %s file %q ciaddr %s", from, ack.BootFileName, ack.ClientIPAddr)
 	}
 	c.send(packet{ciaddr: "127.10.0.57", options: with(request, romOptions(0), option(43, 71, 4, 0x80, 0, 0, 0, 255))}.bytes())

@@ -102,9 +102,6 @@ func (s *Server) openLeases(file string) error {
 // Before Listen it is invalid.
 func (s *Server) Addr() netip.AddrPort { return s.bound(false) }
 
-// bootAddr is the same for the ProxyDHCP port. It is invalid if that port is not served.
-func (s *Server) bootAddr() netip.AddrPort { return s.bound(true) }
-
 func (s *Server) bound(boot bool) netip.AddrPort {
 	s.mu.Lock()
 	defer s.mu.Unlock()

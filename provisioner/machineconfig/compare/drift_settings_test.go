@@ -156,11 +156,12 @@ func TestRaisingTheContractByHandNamesTheNewDefaults(t *testing.T) {
 func TestI21APendingKeyKeepsItsFingerprintWhenItMoves(t *testing.T) {
 	t.Parallel()
 	const path = "machine.kubelet.clusterDNS"
-	unset, legacy := compare.Fingerprint(written(t, ""), path), compare.Fingerprint(written(t, "machine: kubelet: {clusterDNS: [10.0.0.1]}"), path)
-	if moved := compare.Fingerprint(written(t, "KubeletConfig clusterDNS: [10.0.0.1]"), path); moved != legacy || moved == unset {
+	fingerprint := func(text string) string { return compare.Fingerprints(written(t, text), path)[0] }
+	unset, legacy := fingerprint(""), fingerprint("machine: kubelet: {clusterDNS: [10.0.0.1]}")
+	if moved := fingerprint("KubeletConfig clusterDNS: [10.0.0.1]"); moved != legacy || moved == unset {
 		t.Errorf("%s after the move, %s before it, %s without the key", moved, legacy, unset)
 	}
-	if reverted := compare.Fingerprint(written(t, "KubeletConfig image: a"), path); reverted != unset {
+	if reverted := fingerprint("KubeletConfig image: a"); reverted != unset {
 		t.Error("the key stays pending after its removal from the document")
 	}
 }

@@ -50,7 +50,7 @@ func appendScalars(all []keyedScalar, key string, listed bool, node *yaml.Node) 
 }
 
 // Values returns a fingerprint of each effective scalar that the change sets or removes, so that another spelling of a value
-// is the same value (I19). They may be stored, like those of Config.Fingerprint. A change that only moves settings has those
+// is the same value (I19). They may be stored, like those of Fingerprints. A change that only moves settings has those
 // of the written keys, and a change of order alone has none.
 func (d Drift) Values() []string {
 	if d.compared == nil {

@@ -21,11 +21,9 @@ type Pending struct {
 // String returns the path and what it needs.
 func (p Pending) String() string { return p.Path + " needs " + p.Needs }
 
-// Fingerprint is the same for two configs of a node that have the same value at the Path of a Key. It may be stored: it
-// is keyed with a secret of the config, so that not even a short value can be guessed from it (I9).
-func Fingerprint(c machineconfig.Config, path string) string { return Fingerprints(c, path)[0] }
-
-// Fingerprints returns Fingerprint, followed by the other forms in which it may have been stored.
+// Fingerprints returns the fingerprint of the value at the Path of a Key, followed by the other forms in which it may have
+// been stored. It is the same for two configs of a node that have the same value there. It may be stored: it is keyed with
+// a secret of the config, so that not even a short value can be guessed from it (I9).
 func Fingerprints(c machineconfig.Config, path string) []string {
 	documents, _ := machineconfig.DocumentsOf(c.Data()) // Parse has read it
 	values := valuesInTree(machineconfig.Tree(documents), path)

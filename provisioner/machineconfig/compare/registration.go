@@ -132,7 +132,7 @@ func RegistrationOf(c machineconfig.Config, path string) Registration {
 	return r
 }
 
-// Fingerprint is the same for the same marks. It may be stored, like Config.Fingerprint.
+// Fingerprint is the same for the same marks. It may be stored, like those of Fingerprints.
 func (r Registration) Fingerprint() string { return r.keys[0].sumOfAll(r.marks) }
 
 // HasFingerprint reports whether a stored Fingerprint is that of these marks.

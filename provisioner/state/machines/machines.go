@@ -358,18 +358,9 @@ func At(s *store.Store, n inventory.Node) (Found, error) {
 	return known.Find(n, identity.Facts{}), nil
 }
 
-// NotePowerOn stores that this program powers on the machine behind a node. The minimum time until
-// the next power cycle depends on it (I7).
-func NotePowerOn(s *store.Store, n inventory.Node, at time.Time) error {
-	f, err := At(s, n)
-	if err != nil {
-		return err
-	}
-	return f.NotePowerOn(s, identity.Facts{}, at)
-}
-
 // NotePowerOn stores that this program powers on the machine. reported are the values of its BMC, if it
-// has answered. They tell it from the other boards of its chassis.
+// has answered. They tell it from the other boards of its chassis. The minimum time until the next power
+// cycle depends on it (I7).
 func (f Found) NotePowerOn(s *store.Store, reported identity.Facts, at time.Time) error {
 	if f.LastPowerOn = at.UTC(); !reported.Empty() {
 		f.Facts = reported

@@ -175,7 +175,11 @@ func TestI7APowerOnIsNotedForTheMachine(t *testing.T) {
 	t.Parallel()
 	s, _ := known(t)
 	now := time.Now().UTC()
-	if err := machines.NotePowerOn(s, node("n1", "10.0.0.1"), now); err != nil {
+	powered, err := machines.At(s, node("n1", "10.0.0.1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := powered.NotePowerOn(s, identity.Facts{}, now); err != nil {
 		t.Fatal(err)
 	}
 	f, err := machines.At(s, node("crane", "10.0.0.1"))
