@@ -5,7 +5,6 @@ import (
 	"encoding/base32"
 	"encoding/base64"
 	"errors"
-	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -82,13 +81,19 @@ var library = sync.OnceValue(func() map[string]function {
 	return all
 })
 
-// FunctionTable returns the rows of a Markdown table with the functions of templates.
-func FunctionTable() string {
-	var rows strings.Builder
-	for _, group := range functionGroups {
-		_, _ = fmt.Fprintf(&rows, "| %s | `%s` |\n", group.title, strings.ReplaceAll(group.names, " ", "` `"))
+// FunctionGroup is the functions of templates that have one topic.
+type FunctionGroup struct {
+	Title string
+	Names []string
+}
+
+// ListFunctionGroups returns all functions that a template can call.
+func ListFunctionGroups() []FunctionGroup {
+	groups := make([]FunctionGroup, len(functionGroups))
+	for i, group := range functionGroups {
+		groups[i] = FunctionGroup{Title: group.title, Names: strings.Fields(group.names)}
 	}
-	return rows.String()
+	return groups
 }
 
 var errArguments = errors.New("invalid function arguments")

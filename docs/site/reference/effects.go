@@ -1,6 +1,16 @@
 package reference
 
-import "github.com/talos-provision/provision/provisioner/machineconfig/compare"
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
+	"github.com/talos-provision/provision/provisioner/talos/canonical"
+)
 
 const effectsPage = `# Effects of config changes
 
@@ -31,5 +41,105 @@ const effectsPage = `# Effects of config changes
 
 // effects returns the page about the effect of each key of a machine config.
 func effects(string) ([]byte, error) {
-	return []byte(effectsPage + compare.EffectTables()), nil
+	table := compare.DescribeEffects()
+	var page strings.Builder
+	page.WriteString(effectsPage)
+
+	page.WriteString("\n## Observers\n\n")
+	writeHeader(&page, "observer", "what a rollout checks")
+	for _, o := range table.Observers {
+		writeCells(&page, string(o.Observer), o.Checks)
+	}
+
+	for _, e := range table.Effects {
+		writeEffect(&page, e)
+	}
+
+	page.WriteString("\n## Effect `breaking`\n")
+	for _, b := range table.Breakages {
+		writeBreakage(&page, b)
+	}
+
+	writeLegacyKeys(&page)
+	return []byte(page.String()), nil
+}
+
+func writeEffect(page *strings.Builder, e compare.EffectRows) {
+	fmt.Fprintf(page, "\n## Effect `%s`\n\n", e.Effect)
+	if len(e.Rows) == 0 {
+		return
+	}
+
+	writeHeader(page, "keys", "when", "observer", "quick", "note", "source")
+	for _, r := range e.Rows {
+		observers := make([]string, len(r.Observers))
+		for i, o := range r.Observers {
+			observers[i] = string(o)
+		}
+		quick := "no"
+		if r.Quick {
+			quick = "yes"
+		}
+		writeCells(page, quoteKeys(r.Keys), orDash(r.When), strings.Join(observers, ", "), quick, orDash(r.Note), linkSources(r.Sources))
+	}
+}
+
+func writeBreakage(page *strings.Builder, b compare.BreakageRows) {
+	accepted := "Needs `--allow-breaking " + b.Name + "`"
+	if b.Forbidden {
+		accepted = "Always refused"
+	}
+	fmt.Fprintf(page, "\n### `%s`\n\n%s: %s.\n\n", b.Name, accepted, b.Harm)
+	if b.Rendered {
+		page.WriteString("The rollout finishes by applying the manifests, which contain the value.\n\n")
+	}
+	if len(b.Rows) == 0 {
+		return
+	}
+
+	writeHeader(page, "keys", "when", "note", "source")
+	for _, r := range b.Rows {
+		writeCells(page, quoteKeys(r.Keys), orDash(r.When), orDash(r.Note), linkSources(r.Sources))
+	}
+}
+
+func writeLegacyKeys(page *strings.Builder) {
+	page.WriteString("\n## Keys of `v1alpha1`\n\nA key has the effect of the settings that it decides. ")
+	page.WriteString("The longest key wins, and one that is not listed has its own row above.\n\n")
+
+	writeHeader(page, "key", "settings")
+	for _, key := range canonical.LegacyKeys() {
+		var settings []string
+		for _, p := range canonical.Settings(canonical.Place{Kind: machineconfig.MainKind, Path: strings.Split(key, ".")}) {
+			settings = append(settings, canonical.Change{Kind: p.Kind, Name: p.Name, Path: p.Path}.String())
+		}
+		writeCells(page, "`"+key+"`", quoteKeys(settings))
+	}
+}
+
+func quoteKeys(keys []string) string {
+	quoted := make([]string, len(keys))
+	for i, key := range keys {
+		quoted[i] = "`" + key + "`"
+	}
+	return strings.Join(quoted, ", ")
+}
+
+func linkSources(files []string) string {
+	links := make([]string, len(files))
+	for i, file := range files {
+		links[i] = fmt.Sprintf("[%s](https://github.com/siderolabs/talos/blob/v1.15.0%s)", path.Base(file), file)
+	}
+	return strings.Join(links, ", ")
+}
+
+func orDash(text string) string { return cmp.Or(text, "-") }
+
+func writeHeader(page *strings.Builder, columns ...string) {
+	writeCells(page, columns...)
+	writeCells(page, slices.Repeat([]string{"---"}, len(columns))...)
+}
+
+func writeCells(page *strings.Builder, cells ...string) {
+	page.WriteString("| " + strings.Join(cells, " | ") + " |\n")
 }

@@ -49,5 +49,10 @@ A patch with the comment ~# topf:redact~ is secret as a whole, so ~config diff~ 
 
 // templates returns the page about what a template can use.
 func templates(string) ([]byte, error) {
-	return []byte(strings.NewReplacer("~", "`", "ROWS", machineconfig.FunctionTable()).Replace(templatesPage)), nil
+	var rows strings.Builder
+	for _, group := range machineconfig.ListFunctionGroups() {
+		writeCells(&rows, group.Title, "`"+strings.Join(group.Names, "` `")+"`")
+	}
+
+	return []byte(strings.NewReplacer("~", "`", "ROWS", rows.String()).Replace(templatesPage)), nil
 }

@@ -1,25 +1,22 @@
 package install
 
 import (
-	"fmt"
-	"strings"
-
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
-// move is one arrow of the state machine.
-type move struct {
-	from lifecycle.State
-	when string // what the handler observes
-	does string // what it then does
-	to   lifecycle.State
+// Move is one arrow of the state machine.
+type Move struct {
+	From lifecycle.State
+	When string // what the handler observes
+	Does string // what it then does
+	To   lifecycle.State
 }
 
-// moves is the whole state machine. A move that is not listed is refused. The diagram in
+// Moves is the whole state machine. A move that is not listed is refused. The diagram in
 // docs/reference/moves.md is made from this table. In addition, every state can end in Failed or Held.
-func moves() []move {
-	return []move{
+func Moves() []Move {
+	return []Move{
 		{lifecycle.Pending, "it was powered on too recently, or the power window is full", "wait for its turn", lifecycle.Pending},
 		{lifecycle.Pending, "it is in service and must be wiped", "wait for its checks, run its hooks, and drain it", lifecycle.Pending},
 		{lifecycle.Pending, "its BMC shows a firmware update", "wait for its end", lifecycle.Pending},
@@ -80,8 +77,8 @@ type moveSet map[[2]lifecycle.State]bool
 
 func allowedMoves() moveSet {
 	all := moveSet{}
-	for _, m := range moves() {
-		all[[2]lifecycle.State{m.from, m.to}] = true
+	for _, m := range Moves() {
+		all[[2]lifecycle.State{m.From, m.To}] = true
 	}
 	return all
 }
@@ -93,37 +90,4 @@ func (a moveSet) check(from lifecycle.State, t transition) error {
 		return nil
 	}
 	return failed(api.CauseInternal, "the handler of %s asked for %q, which the state machine does not allow", from, t.State)
-}
-
-// Diagram returns the state machine as a Mermaid state diagram.
-func Diagram() string {
-	var b strings.Builder
-	b.WriteString("stateDiagram-v2\n    [*] --> Pending\n")
-	labels := map[[2]lifecycle.State][]string{}
-	var order [][2]lifecycle.State
-	for _, m := range moves() {
-		arrow := [2]lifecycle.State{m.from, m.to}
-		if labels[arrow] == nil {
-			order = append(order, arrow)
-		}
-		labels[arrow] = append(labels[arrow], m.when)
-	}
-	for _, arrow := range order {
-		fmt.Fprintf(&b, "    %s --> %s: %s\n", arrow[0], arrow[1], strings.Join(labels[arrow], "; or "))
-	}
-	b.WriteString("    note right of Pending: every state can end in Failed (why, and what to do) or Held (not safe to touch)\n")
-	for _, end := range []lifecycle.State{lifecycle.Maintenance, lifecycle.Configured, lifecycle.Installed, lifecycle.Ready} {
-		fmt.Fprintf(&b, "    %s --> [*]: the job's goal\n", end)
-	}
-	return b.String()
-}
-
-// MovesTable returns the state machine as a Markdown table.
-func MovesTable() string {
-	var b strings.Builder
-	b.WriteString("| state | condition | action | next |\n| --- | --- | --- | --- |\n")
-	for _, m := range moves() {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", m.from, m.when, m.does, m.to)
-	}
-	return b.String()
 }

@@ -10,9 +10,9 @@ import (
 func TestEveryStateHasAHandlerAndAWayOut(t *testing.T) {
 	t.Parallel()
 	left := map[lifecycle.State]bool{}
-	for _, m := range moves() {
-		if m.to != m.from {
-			left[m.from] = true
+	for _, m := range Moves() {
+		if m.To != m.From {
+			left[m.From] = true
 		}
 	}
 	handled := newPipeline(&node{}, PlanNode{}, nil, nil).listPhases()

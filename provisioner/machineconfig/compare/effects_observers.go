@@ -21,12 +21,13 @@ const (
 	NotVerified         Observer = "not verified"
 )
 
-type observerCheck struct {
-	observer Observer
-	checks   string
+// ObserverCheck says what a rollout checks for an observer.
+type ObserverCheck struct {
+	Observer Observer
+	Checks   string
 }
 
-var observerChecks = []observerCheck{
+var observerChecks = []ObserverCheck{
 	{ObserveKernelParams, "`KernelParamStatus` has each value, and the kernel still has each switch below `net`."},
 	{ObserveStaticPods, "Each changed static pod is replaced and ready."},
 	{ObserveNodeObject, "The Node has the labels and taints."},

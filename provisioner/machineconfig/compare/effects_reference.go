@@ -1,92 +1,90 @@
 package compare
 
 import (
-	"cmp"
-	"fmt"
 	"path"
-	"slices"
 	"strings"
-
-	"github.com/talos-provision/provision/provisioner/machineconfig"
-	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
-// EffectTables returns the table of effects as Markdown, with a section for each effect.
-func EffectTables() string {
-	var page strings.Builder
-	page.WriteString("\n## Observers\n\n| observer | what a rollout checks |\n| --- | --- |\n")
-	for _, o := range observerChecks {
-		fmt.Fprintf(&page, "| %s | %s |\n", o.observer, o.checks)
-	}
+// EffectReference is the table of effects, as the manual describes it.
+type EffectReference struct {
+	Observers []ObserverCheck
+	// Effects are ordered by weight, and lack EffectBreaking, whose rows are in Breakages.
+	Effects   []EffectRows
+	Breakages []BreakageRows
+}
+
+// EffectRows are the rows that have one effect.
+type EffectRows struct {
+	Effect Effect
+	Rows   []EffectRow
+}
+
+// BreakageRows are the rows that break a cluster in one way. There are none if only the cluster shows whether a change
+// breaks it.
+type BreakageRows struct {
+	Name, Harm string
+	// Forbidden is true if no flag accepts it.
+	Forbidden bool
+	// Rendered is true if Talos writes the value into manifests.
+	Rendered bool
+	Rows     []EffectRow
+}
+
+// EffectRow is a row of the table of effects.
+type EffectRow struct {
+	Keys []string
+	// When is the kind of change to which the row is limited, or "".
+	When      string
+	Observers []Observer
+	Quick     bool
+	Note      string
+	// Sources are the files that read the keys, as absolute paths in the repository of Talos.
+	Sources []string
+}
+
+// DescribeEffects returns the table of effects.
+func DescribeEffects() EffectReference {
+	reference := EffectReference{Observers: observerChecks}
 	for _, effect := range byWeight[:len(byWeight)-1] {
-		fmt.Fprintf(&page, "\n## Effect `%s`\n\n", effect)
-		writeRules(&page, func(r rule) bool { return r.effect == effect })
+		rows := describeRules(func(r rule) bool { return r.effect == effect })
+		reference.Effects = append(reference.Effects, EffectRows{Effect: effect, Rows: rows})
 	}
-	page.WriteString("\n## Effect `breaking`\n")
+
 	for _, b := range breakages {
-		accepted := "Needs `--allow-breaking " + b.name + "`"
-		if b.forbidden {
-			accepted = "Always refused"
-		}
-		fmt.Fprintf(&page, "\n### `%s`\n\n%s: %s.\n\n", b.name, accepted, b.harm)
-		if b.rendered {
-			page.WriteString("The rollout finishes by applying the manifests, which contain the value.\n\n")
-		}
-		writeRules(&page, func(r rule) bool { return r.breaks == b })
+		rows := describeRules(func(r rule) bool { return r.breaks == b })
+		reference.Breakages = append(reference.Breakages, BreakageRows{
+			Name: b.name, Harm: b.harm, Forbidden: b.forbidden, Rendered: b.rendered, Rows: rows,
+		})
 	}
-	writeLegacyKeys(&page)
-	return page.String()
+	return reference
 }
 
-func writeLegacyKeys(page *strings.Builder) {
-	page.WriteString("\n## Keys of `v1alpha1`\n\nA key has the effect of the settings that it decides. The longest key wins, and one that is not listed has its own row above.\n\n")
-	page.WriteString("| key | settings |\n| --- | --- |\n")
-	for _, key := range effective.LegacyKeys() {
-		var settings []string
-		for _, p := range effective.Settings(effective.Place{Kind: machineconfig.MainKind, Path: strings.Split(key, ".")}) {
-			settings = append(settings, "`"+effective.Change{Kind: p.Kind, Name: p.Name, Path: p.Path}.String()+"`")
+func describeRules(belongs func(rule) bool) (rows []EffectRow) {
+	for _, r := range effectTable {
+		if belongs(r) {
+			rows = append(rows, r.describe())
 		}
-		writeCells(page, []string{"`" + key + "`", strings.Join(settings, ", ")})
 	}
+	return rows
 }
 
-func writeRules(page *strings.Builder, belongs func(rule) bool) {
-	rules := slices.DeleteFunc(slices.Clone(effectTable), func(r rule) bool { return !belongs(r) })
-	if len(rules) == 0 { // only the cluster shows whether a change breaks it
-		return
+func (r rule) describe() EffectRow {
+	row := EffectRow{Keys: strings.Split(r.keys, " "), Observers: []Observer{r.observer}, Quick: r.quick, Note: r.note}
+	if r.when != nil {
+		row.When = r.when.text
+	}
+	if r.traffic {
+		row.Observers = append(row.Observers, ObserveTraffic)
+	}
+	if r.restarts != "" {
+		row.Note = "On a change, " + r.restarts + "."
 	}
 
-	columns := []string{"keys", "when", "note", "source"}
-	if rules[0].breaks == nil {
-		columns = slices.Insert(columns, 2, "observer", "quick")
+	for file := range strings.FieldsSeq(r.source) {
+		if !path.IsAbs(file) {
+			file = path.Join("/", sourceFolder, file)
+		}
+		row.Sources = append(row.Sources, file)
 	}
-	writeCells(page, columns)
-	writeCells(page, slices.Repeat([]string{"---"}, len(columns)))
-	for _, r := range rules {
-		var links []string
-		for file := range strings.FieldsSeq(r.source) {
-			if !path.IsAbs(file) {
-				file = path.Join("/", sourceFolder, file)
-			}
-			links = append(links, fmt.Sprintf("[%s](https://github.com/siderolabs/talos/blob/v1.15.0%s)", path.Base(file), file))
-		}
-		if r.restarts != "" {
-			r.note = "On a change, " + r.restarts + "."
-		}
-		when := cmp.Or(r.when, &condition{text: "-"})
-		cells := []string{"`" + strings.ReplaceAll(r.keys, " ", "`, `") + "`", when.text, cmp.Or(r.note, "-"), strings.Join(links, ", ")}
-		if r.breaks == nil {
-			observers := string(r.observer)
-			if r.traffic {
-				observers += ", " + string(ObserveTraffic)
-			}
-
-			cells = slices.Insert(cells, 2, observers, map[bool]string{true: "yes", false: "no"}[r.quick])
-		}
-		writeCells(page, cells)
-	}
-}
-
-func writeCells(page *strings.Builder, cells []string) {
-	page.WriteString("| " + strings.Join(cells, " | ") + " |\n")
+	return row
 }

@@ -141,7 +141,7 @@ func TestEveryRowOfEffectsNamesFieldsAndASource(t *testing.T) {
 func TestEveryRowOfEffectsHasAnObserver(t *testing.T) {
 	t.Parallel()
 	for _, r := range effectTable {
-		known := slices.ContainsFunc(observerChecks, func(o observerCheck) bool { return o.observer == r.observer })
+		known := slices.ContainsFunc(observerChecks, func(o ObserverCheck) bool { return o.Observer == r.observer })
 		if known != (r.breaks == nil) {
 			t.Errorf("the row of %s has the observer %q: name what a rollout checks for it, or NotVerified", r.keys, r.observer)
 		}
