@@ -39,7 +39,7 @@ func TestBMCInfoOfOneAddressIsTheDocument(t *testing.T) {
 	f := startFleet(t, fleet.Config{Nodes: 1})
 	m := f.Machines()[0]
 	r := provision(t, adHoc(f, m, "info", "-o", "json")...)
-	if r.status != exitDone || r.err != "" {
+	if r.status != exitDone || len(r.warnings()) > 0 {
 		t.Fatalf("status %d: %s", r.status, r.err)
 	}
 	mac := m.Hardware.MACs[0]

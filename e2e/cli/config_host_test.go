@@ -101,7 +101,7 @@ func TestAnAddressThatLeavesTheHostIsLoggedAndShownByStatus(t *testing.T) {
 	t.Cleanup(func() { d.stop() })
 	const lacks = "10.40.0.9, which is not an address of this host: eno1 has 10.40.0.2"
 	from := d.says(0, "this controller leads the site")
-	if r := provision(t, "status", "--config", file); r.status != exitDone || r.err != "" {
+	if r := provision(t, "status", "--config", file); r.status != exitDone || len(r.warnings()) > 0 {
 		t.Errorf("status %d while the host has the address: %q", r.status, r.err)
 	}
 	ipIn(t, namespace, "address", "del", "10.40.0.9/24", "dev", "eno1")

@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -75,6 +76,14 @@ type result struct {
 	status   int
 	out, err string
 }
+
+// warnings returns the warnings and errors of standard error. A test cannot demand that nothing else is there, because a
+// command tells its progress on a slow host.
+func (r result) warnings() []string {
+	return warningLine.FindAllString(r.err, -1)
+}
+
+var warningLine = regexp.MustCompile(`(?m)^(warning: |provision: |.*level=(WARN|ERROR) ).*$`)
 
 // provision runs one command line in this process, without a user at a terminal.
 func provision(t *testing.T, args ...string) result {

@@ -32,7 +32,7 @@ func TestFilesOfSecretsThatEverybodyMayUseAreToldWithWhatMendsThem(t *testing.T)
 		}
 		r, found := plan(), findings()
 		if may == "" {
-			if _, rest, _ := strings.Cut(r.err, "\n"); !strings.HasPrefix(r.err, "inventory: ") || rest != "checking the BMCs ...\n" || len(found) > 0 {
+			if !strings.Contains(r.err, "checking the BMCs") || len(r.warnings()) > 0 || len(found) > 0 {
 				t.Errorf("mode %o: %s%+v, want nothing", mode, r.err, found)
 			}
 			continue
