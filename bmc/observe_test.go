@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -83,12 +84,14 @@ func TestEveryRequestToABMCIsTold(t *testing.T) {
 func TestARequestWithoutAnAnswerIsToldByItsKind(t *testing.T) {
 	t.Parallel()
 	slow := make(chan struct{})
-	stuck := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	stuck := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		select {
 		case <-slow:
 		case <-r.Context().Done():
 		}
 	}))
+	stuck.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError) // a client refuses its certificate
+	stuck.StartTLS()
 	t.Cleanup(func() {
 		close(slow)
 		stuck.Close()

@@ -22,6 +22,7 @@ var errBroken = errors.New("the controller violated invariants: see the list abo
 // prints the violations.
 func check(ctx context.Context, args []string, in io.Reader, out io.Writer) error {
 	flags := flag.NewFlagSet("fleetsim check", flag.ContinueOnError)
+	flags.SetOutput(out)
 	truth := flags.String("truth", "", "`file or URL` of the ground truth: the --oracle file, or the URL that fleetsim prints; capture the status first")
 	status := flags.String("status", "-", "`file` with the output of \"provision status -o json\", - for standard input")
 	plan := flags.String("plan", "", "`nodes` of the run, as cluster/name,... (default every node with install: true)")

@@ -44,7 +44,7 @@ func startProgram(t *testing.T, program string, args ...string) *process {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), program, args...)
 	cmd.Env = append(os.Environ(), asProvision+"=1")
-	cmd.Stderr = os.Stderr
+	cmd.Stderr = failureLog(t)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -65,6 +65,24 @@ func startProgram(t *testing.T, program string, args ...string) *process {
 		}
 	}()
 	return p
+}
+
+// failureLog returns a file that is shown if the test fails. Unlike t.Output, it takes what a process writes after the
+// end of the test, and no wait for the process depends on its children.
+func failureLog(t *testing.T) *os.File {
+	t.Helper()
+	file, err := os.CreateTemp(t.TempDir(), "stderr")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	t.Cleanup(func() {
+		_ = file.Close()
+		if t.Failed() {
+			t.Logf("standard error of a process:\n%s", textOf(t, file.Name()))
+		}
+	})
+	return file
 }
 
 // await returns the first event that the predicate accepts.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"regexp"
 	"strings"
 	"sync"
@@ -261,7 +262,18 @@ func TestNobodyWaitsForTheTerminal(t *testing.T) {
 
 // A bug in the drawing code ends only the board.
 func TestAMistakeOfTheBoardIsAnErrorAndNotACrash(t *testing.T) {
-	t.Parallel()
+	// The terminal library prints the panic to os.Stderr, so this test cannot be parallel.
+	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stderr := os.Stderr
+	os.Stderr = null
+	t.Cleanup(func() {
+		os.Stderr = stderr
+		_ = null.Close()
+	})
+
 	calls := 0 // under the lock of the board
 	_, _, end := showing(t, 3, func(o *Options) {
 		o.Now = func() time.Time {

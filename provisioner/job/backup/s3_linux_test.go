@@ -5,6 +5,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -49,12 +50,14 @@ func TestS3(t *testing.T) {
 	t.Run("an outage in mid-upload behind a private CA keeps the good snapshot", func(t *testing.T) {
 		var gone atomic.Bool
 		proxy := httputil.NewSingleHostReverseProxy(must(url.Parse(server.Endpoint)))
-		front := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		front := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if gone.Load() {
 				panic(http.ErrAbortHandler)
 			}
 			proxy.ServeHTTP(w, r)
 		}))
+		front.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError) // a client refuses its certificate
+		front.StartTLS()
 		defer front.Close()
 		c := Config{Keep: 1, S3: s3Of(server)}
 		c.S3.Endpoint = front.URL

@@ -39,7 +39,7 @@ func TestTheReceiverOfTheDocumentationTakesWhatIsSigned(t *testing.T) {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "node", "../../../docs/examples/webhooks/receiver.mjs")
 	cmd.Env = append(os.Environ(), "PORT=0", "SECRET="+secret)
-	cmd.Stderr = os.Stderr
+	cmd.Stderr = t.Output()
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
