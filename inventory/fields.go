@@ -220,7 +220,8 @@ var fields = []field{
 		doc: "Your own labels, for --selector. They are not Kubernetes node labels. The role label selects the machine type of a generated machine config.",
 	},
 	{
-		path: "legacySections", kind: list, format: enumerated(LegacySectionNames()...), example: "[machine.network.interfaces]", set: func(n *Node, v value) { n.LegacySections = v.list },
+		path: "legacySections", kind: list, format: enumerated(LegacySectionNames()...), example: "[machine.network.interfaces]",
+		set: func(n *Node, v value) { n.LegacySections = v.list },
 		doc: "Sections that a generated machine config keeps in v1alpha1 although versionContract is v1.14 or later, so that patches can set what no document has, such as extraMounts in machine.kubelet or the kernel command line in machine.install. machine.network.interfaces keeps DHCP on the NICs that link documents would turn off. machine.nodeLabels includes taints and annotations. `provision config migrate` maintains it.",
 	},
 	{

@@ -54,7 +54,8 @@ func (s *Server) identify(r *http.Request) (caller, error) {
 // errGuessing refuses all tokens of a source that sent too many wrong ones. If a right token were
 // accepted, the source could go on guessing.
 var errGuessing = &api.Error{
-	Code: api.CodeTooMany, Message: "too many invalid tokens from this address", Hint: "fix the token, and retry in a minute; the daemon's socket on its host always works",
+	Code: api.CodeTooMany, Message: "too many invalid tokens from this address",
+	Hint: "fix the token, and retry in a minute; the daemon's socket on its host always works",
 }
 
 func (s *Server) byToken(creds *credentials, scheme, token, remote string) (caller, error) {

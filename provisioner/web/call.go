@@ -172,7 +172,9 @@ func (s *Server) readBody(w http.ResponseWriter, c *call, control *http.Response
 	var tooLarge *http.MaxBytesError
 	switch {
 	case errors.As(err, &tooLarge):
-		return &api.Error{Code: api.CodeTooLarge, Message: fmt.Sprintf("the body has more than %d bytes", maxBody), Hint: "name the nodes as a hostlist, such as node-[01-99]"}
+		return &api.Error{
+			Code: api.CodeTooLarge, Message: fmt.Sprintf("the body has more than %d bytes", maxBody), Hint: "name the nodes as a hostlist, such as node-[01-99]",
+		}
 	case err != nil:
 		return api.Invalid(fmt.Errorf("read the body: %w", err), "send all of it")
 	}
@@ -304,7 +306,9 @@ func asError(err error) *api.Error {
 	case errors.Is(err, context.DeadlineExceeded):
 		return &api.Error{Code: api.CodeTimeout, Message: err.Error(), Hint: "retry; if it still times out, check /readyz and the daemon log", Cause: err}
 	case errors.Is(err, context.Canceled):
-		return &api.Error{Code: api.CodeUnavailable, Message: "the daemon is stopping, or the client has disconnected", Hint: "retry when the daemon has started", Cause: err}
+		return &api.Error{
+			Code: api.CodeUnavailable, Message: "the daemon is stopping, or the client has disconnected", Hint: "retry when the daemon has started", Cause: err,
+		}
 	}
 	return &api.Error{Code: api.CodeInternal, Message: err.Error(), Hint: "check the daemon log", Cause: err}
 }

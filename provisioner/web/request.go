@@ -95,7 +95,8 @@ func readEventQuery(query url.Values, header http.Header) (eventQuery, error) {
 	var err error
 	if after != "" {
 		if q.after, err = strconv.ParseUint(after, 10, 64); err != nil {
-			return eventQuery{}, api.Invalid(fmt.Errorf("after: %q is not a valid event number", after), "use the seq of the last event that you have, or 0 for all events")
+			return eventQuery{}, api.Invalid(fmt.Errorf("after: %q is not a valid event number", after),
+				"use the seq of the last event that you have, or 0 for all events")
 		}
 	}
 	if follow := query.Get("follow"); follow != "" {

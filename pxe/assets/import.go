@@ -111,7 +111,8 @@ func refOf(path string, o ImportOptions) (Ref, error) {
 		name = alias
 	}
 	if _, ok := names[name]; !ok {
-		return Ref{}, fmt.Errorf("%q is not the name of a boot file; expected one of %s, vmlinuz-amd64 and vmlinuz-arm64", wording.Excerpt(name), strings.Join(Names(), ", "))
+		return Ref{}, fmt.Errorf("%q is not the name of a boot file; expected one of %s, vmlinuz-amd64 and vmlinuz-arm64",
+			wording.Excerpt(name), strings.Join(Names(), ", "))
 	}
 	if len(parts) >= 3 {
 		ref := Ref{Schematic: parts[len(parts)-3], Version: parts[len(parts)-2], Name: name}

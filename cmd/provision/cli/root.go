@@ -28,7 +28,9 @@ func Main(linkedVersion string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
-	return Run(ctx, os.Args[1:], session.Caller{In: os.Stdin, Out: os.Stdout, ErrOut: os.Stderr, Terminal: session.IsTerminal(os.Stdin), Sudo: os.Getenv("SUDO_USER") != ""})
+	return Run(ctx, os.Args[1:], session.Caller{
+		In: os.Stdin, Out: os.Stdout, ErrOut: os.Stderr, Terminal: session.IsTerminal(os.Stdin), Sudo: os.Getenv("SUDO_USER") != "",
+	})
 }
 
 // Run executes a command line and returns its exit status. The end of the context interrupts it.
@@ -88,9 +90,11 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 	a.AddIgnoreController(root)
 	root.AddCommand(startcmd.DemoCommand(a), startcmd.InitCommand(a), startcmd.DoctorCommand(a), clustercmd.PlanCommand(a), clustercmd.InstallCommand(a))
 	root.AddCommand(inventorycmd.InventoryCommand(a), inventorycmd.AssetsCommand(a))
-	root.AddCommand(clusterCommand(a), configCommand(a), clustercmd.UpgradeCommand(a), clustercmd.RebootCommand(a), clustercmd.RemoveCommand(a), clustercmd.WipeCommand(a))
+	root.AddCommand(clusterCommand(a), configCommand(a),
+		clustercmd.UpgradeCommand(a), clustercmd.RebootCommand(a), clustercmd.RemoveCommand(a), clustercmd.WipeCommand(a))
 	root.AddCommand(clustercmd.StopCommand(a), clustercmd.SuspendCommand(a), clustercmd.ResumeCommand(a))
-	root.AddCommand(statuscmd.StatusCommand(a), statuscmd.DescribeCommand(a), statuscmd.WatchCommand(a), statuscmd.EventsCommand(a), statuscmd.HistoryCommand(a), statuscmd.DashboardCommand(a))
+	root.AddCommand(statuscmd.StatusCommand(a), statuscmd.DescribeCommand(a), statuscmd.WatchCommand(a),
+		statuscmd.EventsCommand(a), statuscmd.HistoryCommand(a), statuscmd.DashboardCommand(a))
 	root.AddCommand(machinecmd.BMCCommand(a), machinecmd.ConsoleCommand(a), machinecmd.HoldCommand(a), machinecmd.ReleaseCommand(a))
 	root.AddCommand(servicecmd.ServeCommand(a), servicecmd.ReloadCommand(a), servicecmd.HealthzCommand(a), servicecmd.StateCommand(a))
 	root.AddCommand(versionCommand(a), manCommand(), session.GuardCommand(a))

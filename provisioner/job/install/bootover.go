@@ -47,7 +47,9 @@ func (c *Controller) BootOver(ctx context.Context, inventoried inventory.Node) e
 		return err
 	}
 	defer c.unregister(n)
-	if err := n.saveTransition(transition{State: lifecycle.Pending, Message: "booting Talos " + inventoried.TalosVersion + " from the network over its installation"}); err != nil {
+	if err := n.saveTransition(transition{
+		State: lifecycle.Pending, Message: "booting Talos " + inventoried.TalosVersion + " from the network over its installation",
+	}); err != nil {
 		return err
 	}
 	if err := newPipeline(n, PlanNode{}, c.gate, c.proofs).drive(ctx); err != nil {

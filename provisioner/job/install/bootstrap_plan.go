@@ -23,7 +23,8 @@ func (pl *planner) judgeEtcd(ctx context.Context, plan *Plan, observer *observat
 		return nil
 	}
 	if err := clusters.RefuseDuringRestore(pl.env.registry(), plan.Cluster); errors.Is(err, clusters.ErrRestoreUnfinished) {
-		plan.holdForEtcd(held(api.CauseBootstrap, "its cluster has no etcd, and %w", clusters.ErrRestoreUnfinished), "continue it with "+advice.Restore.Of(plan.Cluster).Inline())
+		plan.holdForEtcd(held(api.CauseBootstrap, "its cluster has no etcd, and %w", clusters.ErrRestoreUnfinished),
+			"continue it with "+advice.Restore.Of(plan.Cluster).Inline())
 		return nil
 	} else if err != nil {
 		return err
@@ -87,7 +88,8 @@ func (pl *planner) foreseeBootstrap(ctx context.Context, observer *observation.O
 
 // startsEmpty reports whether the node gets a new installation before it joins its cluster.
 func (p PlanNode) startsEmpty() bool {
-	return p.Action == api.ActionInstall || p.Action == api.ActionConfigure || p.Action == api.ActionResume && lifecycle.State(p.record.State).Rank() < lifecycle.Installed.Rank()
+	return p.Action == api.ActionInstall || p.Action == api.ActionConfigure ||
+		p.Action == api.ActionResume && lifecycle.State(p.record.State).Rank() < lifecycle.Installed.Rank()
 }
 
 func (p PlanNode) installsControlPlane() bool { return p.startsEmpty() && p.config.ControlPlane() }

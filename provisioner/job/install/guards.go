@@ -247,7 +247,9 @@ func (sg *serviceGuards) missedTurn(m *observation.Machine) error {
 	case n.manual, !sg.needsGuards(m, n.cycleAction()), sg.hooked && !sg.owesDrain(m):
 		return nil
 	case sg.sentBack:
-		return &Failure{Cause: api.CauseGuard, Hold: true, Err: errors.New("it was not drained, because it is only intermittently reachable"), Hint: "retry; " + noDrainHint}
+		return &Failure{
+			Cause: api.CauseGuard, Hold: true, Err: errors.New("it was not drained, because it is only intermittently reachable"), Hint: "retry; " + noDrainHint,
+		}
 	}
 	sg.sentBack, sg.works = true, true
 	return errMissedTurn

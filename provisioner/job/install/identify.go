@@ -37,7 +37,9 @@ func (idn *identification) identify(ctx context.Context) (transition, error) {
 		return transition{State: lifecycle.Pending, Message: "detected as a control plane"}, nil
 	}
 	if n.manual {
-		return transition{State: lifecycle.Identified, Message: "has no BMC; its machine must report the " + string(n.snapshot().IdentifiedBy) + " from the inventory"}, nil
+		return transition{
+			State: lifecycle.Identified, Message: "has no BMC; its machine must report the " + string(n.snapshot().IdentifiedBy) + " from the inventory",
+		}, nil
 	}
 	if running, isUpdate := errors.AsType[*power.UpdateError](idn.bmc.current.RefuseUpdate(ctx)); isUpdate {
 		return idn.turns.awaitUpdate(ctx, running)

@@ -190,5 +190,7 @@ func (ms *manualStart) admit(ctx context.Context, caller identity.Facts) (transi
 		ms.gate.powerOns.Note(time.Now(), n.powerGroups()...) // machines with a BMC make room for it (I10)
 	}
 	n.renewToken()
-	return transition{State: lifecycle.PowerCycled, Message: fmt.Sprintf("was powered on, attempt %d of %d%s", n.snapshot().Attempts, n.env.budgets().Attempts, left)}, nil
+	return transition{
+		State: lifecycle.PowerCycled, Message: fmt.Sprintf("was powered on, attempt %d of %d%s", n.snapshot().Attempts, n.env.budgets().Attempts, left),
+	}, nil
 }

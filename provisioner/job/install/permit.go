@@ -24,7 +24,8 @@ var refusalCauses = map[preflight.Code]api.Cause{
 	preflight.CodeInstalled: api.CauseConfigured, preflight.CodeInUse: api.CauseInUse, preflight.CodeVolumes: api.CauseVolumes,
 	preflight.CodeSingleNode: api.CauseEtcd, preflight.CodeEtcd: api.CauseEtcd, preflight.CodeWrongCluster: api.CauseWrongPKI,
 	preflight.CodeStaleEtcd: api.CauseStaleEtcd, preflight.CodeUnreachable: api.CauseTalos,
-	preflight.CodeDisksUnread: api.CauseVolumes, preflight.CodeWrongDisk: api.CauseVolumes, preflight.CodeNoDataDisk: api.CauseVolumes, preflight.CodeDiskInUse: api.CauseVolumes,
+	preflight.CodeDisksUnread: api.CauseVolumes, preflight.CodeWrongDisk: api.CauseVolumes,
+	preflight.CodeNoDataDisk: api.CauseVolumes, preflight.CodeDiskInUse: api.CauseVolumes,
 	preflight.CodeDiskShared: api.CauseVolumes, preflight.CodeDiskBusy: api.CauseVolumes, preflight.CodeCephLabels: api.CauseVolumes,
 }
 

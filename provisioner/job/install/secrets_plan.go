@@ -29,7 +29,8 @@ func (p PlanNode) withSecrets(running runningSecrets) PlanNode {
 	case !p.getsConfig(), slices.ContainsFunc(running.configs, admits):
 		return p
 	case len(running.configs) > 0:
-		f := held(api.CauseMachineConfig, "it must not join, because its machine config has a different %s than the control planes run", compare.JoinObstacle(p.config, running.configs[0]))
+		f := held(api.CauseMachineConfig, "it must not join, because its machine config has a different %s than the control planes run",
+			compare.JoinObstacle(p.config, running.configs[0]))
 		if compare.RotatedSince(running.configs[0], p.config) {
 			return p.refuseConfig(f, health.RotatedSecretsHint.For(subject))
 		}

@@ -109,7 +109,9 @@ func (dp *diskPreparation) sweep(ctx context.Context, m *observation.Machine) er
 		return err
 	}
 	if err := permit.WipeLeftovers(ctx, n.env.opts.Prober, n.checkMachine); err != nil {
-		return &Failure{Cause: api.CauseVolumes, Err: fmt.Errorf("wipe its old system volumes: %w", err), Hint: "check the server console, and pass it to --reinstall again"}
+		return &Failure{
+			Cause: api.CauseVolumes, Err: fmt.Errorf("wipe its old system volumes: %w", err), Hint: "check the server console, and pass it to --reinstall again",
+		}
 	}
 	return nil
 }

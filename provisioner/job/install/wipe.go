@@ -157,7 +157,9 @@ func (nb *networkBoot) cameUpConfigured() (transition, error) {
 	if record.Attempts >= budget {
 		return transition{}, failed(api.CauseConfigured, "%s. It was told to wipe it, and did not, in %d attempts", found, record.Attempts)
 	}
-	return transition{State: lifecycle.Pending, Message: fmt.Sprintf("attempt %d of %d: it came up configured, so its disk was not wiped; retrying", record.Attempts, budget)}, nil
+	return transition{
+		State: lifecycle.Pending, Message: fmt.Sprintf("attempt %d of %d: it came up configured, so its disk was not wiped; retrying", record.Attempts, budget),
+	}, nil
 }
 
 // missedWipe reports whether a node that was told to wipe its disk runs its old installation again. Its firmware falls back

@@ -107,7 +107,9 @@ func (w workloadGuard) awaitReturn(ctx context.Context, returnToService func(con
 		err = w.awaitStorage(ctx, g)
 	}
 	if short, timedOut := errors.AsType[*guard.WorkloadError](err); timedOut {
-		return &Failure{Cause: api.CauseWorkloads, Err: fmt.Errorf("it is installed and Ready, but %w", short), Hint: short.Hint + "; " + api.CauseHints[api.CauseWorkloads]}
+		return &Failure{
+			Cause: api.CauseWorkloads, Err: fmt.Errorf("it is installed and Ready, but %w", short), Hint: short.Hint + "; " + api.CauseHints[api.CauseWorkloads],
+		}
 	}
 	if err != nil {
 		return err

@@ -50,7 +50,10 @@ func NewWipe(ctx context.Context, o cluster.Options, r api.WipeRequest) (*Wipe, 
 		EvictBarePods: r.EvictBarePods, DrainTimeout: r.DrainTimeout, AcceptDegradedStorage: r.AcceptDegradedStorage,
 	}
 	u := cluster.Open(ctx, o)
-	w := &Wipe{request: r, method: method, nodeJob: nodeJob{id: lifecycle.NewRunID(time.Now()), live: u.Live, u: u, again: api.WipeCommand(r), state: lifecycle.Upgrading}}
+	w := &Wipe{
+		request: r, method: method,
+		nodeJob: nodeJob{id: lifecycle.NewRunID(time.Now()), live: u.Live, u: u, again: api.WipeCommand(r), state: lifecycle.Upgrading},
+	}
 	var known bool
 	if w.node, known = u.Live.FindMember(func(n inventory.Node) bool { return n.Name == r.Node }); !known {
 		return nil, api.Invalid(fmt.Errorf("the inventory has no node %s in %s", r.Node, r.Cluster), "")

@@ -77,7 +77,9 @@ func checkPath(p planner, m Machine, n *PlanNode) []finding.Finding {
 		return nil
 	case running.Minor+1 == p.Target.Minor:
 		n.Stops = stops[1:]
-		return []finding.Finding{finding.Find(finding.CodePatchFirst, m.Name, "Talos recommends installing the latest patch of the current minor version first: %s", WayOf(running, stops))}
+		return []finding.Finding{
+			finding.Find(finding.CodePatchFirst, m.Name, "Talos recommends installing the latest patch of the current minor version first: %s", WayOf(running, stops)),
+		}
 	}
 	return []finding.Finding{finding.Find(finding.CodePath, m.Name, "Talos migrates between adjacent minor versions only: %s", WayOf(running, stops))}
 }
@@ -105,7 +107,9 @@ func checkSecureBoot(_ planner, m Machine, n *PlanNode) []finding.Finding {
 	case !m.Details.SecureBootKnown:
 		return []finding.Finding{finding.Find(finding.CodeSecureBootUnsure, m.Name, "it does not report whether it booted with Secure Boot")}
 	case m.Details.SecureBoot != m.SecureBoot:
-		return []finding.Finding{finding.Find(finding.CodeSecureBootSwitch, m.Name, "it booted with Secure Boot: %t, and the inventory says %t", m.Details.SecureBoot, m.SecureBoot)}
+		return []finding.Finding{
+			finding.Find(finding.CodeSecureBootSwitch, m.Name, "it booted with Secure Boot: %t, and the inventory says %t", m.Details.SecureBoot, m.SecureBoot),
+		}
 	}
 	return nil
 }
@@ -135,7 +139,9 @@ func checkConfig(_ planner, m Machine, n *PlanNode) []finding.Finding {
 	}
 	for _, stop := range n.Stops {
 		if stop.Compare(firstRefusing) >= 0 {
-			return []finding.Finding{finding.Find(finding.CodeConfigRefused, m.Name, "its machine config has extraKernelArgs together with grubUseUKICmdline, which Talos %s refuses", stop)}
+			return []finding.Finding{
+				finding.Find(finding.CodeConfigRefused, m.Name, "its machine config has extraKernelArgs together with grubUseUKICmdline, which Talos %s refuses", stop),
+			}
 		}
 	}
 	return nil
@@ -152,7 +158,9 @@ func checkAPI(p planner, m Machine, n *PlanNode) []finding.Finding {
 	switch {
 	case p.API == talos.Lifecycle && args && lifecycle == talos.Lifecycle:
 		n.API, n.APIReason = talos.Lifecycle, "requested with --api"
-		return []finding.Finding{finding.Find(finding.CodeKernelArgsDrop, m.Name, "the %s API would drop machine.install.extraKernelArgs (siderolabs/talos#13967)", talos.Lifecycle)}
+		return []finding.Finding{
+			finding.Find(finding.CodeKernelArgsDrop, m.Name, "the %s API would drop machine.install.extraKernelArgs (siderolabs/talos#13967)", talos.Lifecycle),
+		}
 	case p.API == talos.Legacy && lifecycle == talos.Lifecycle:
 		n.API, n.APIReason = talos.Legacy, "requested with --api"
 	case args && lifecycle == talos.Lifecycle:

@@ -13,7 +13,8 @@ func (p planner) clusterFindings(plan Plan) []finding.Finding {
 	controlPlanes := p.controlPlanes()
 	if len(controlPlanes) == 1 && !p.SingleNode && !slices.ContainsFunc(p.Machines, func(m Machine) bool { return m.Last.Node != "" }) {
 		if n, planned := plan.node(controlPlanes[0]); planned && n.Action == ActionUpgrade && len(n.Stops) > 0 && !n.machine.recovers {
-			found = append(found, finding.Find(finding.CodeSingleNode, n.Node, "it is the only control plane: etcd and the Kubernetes API are unavailable while it reboots"))
+			found = append(found, finding.Find(finding.CodeSingleNode, n.Node,
+				"it is the only control plane: etcd and the Kubernetes API are unavailable while it reboots"))
 		}
 	}
 	if !p.NoDrain && p.KubernetesErr != nil {

@@ -48,7 +48,8 @@ var incompatibilities = []finding.Code{finding.CodeIncompatible, finding.CodePat
 
 // pathAdvice are further findings about the way to a target. They do not help while the version itself is unsupported.
 var pathAdvice = []finding.Code{
-	finding.CodePath, finding.CodePatchFirst, finding.CodeReleasesBuiltIn, finding.CodeReleasesKept, finding.CodeKubernetes, finding.CodeKubernetesUnsure, finding.CodeKubernetesPath, finding.CodeEtcdImage, finding.CodeEtcdDowngrade,
+	finding.CodePath, finding.CodePatchFirst, finding.CodeReleasesBuiltIn, finding.CodeReleasesKept,
+	finding.CodeKubernetes, finding.CodeKubernetesUnsure, finding.CodeKubernetesPath, finding.CodeEtcdImage, finding.CodeEtcdDowngrade,
 }
 
 // explainUnknownTalos replaces the findings that follow from a Talos version that is too new with their cause.

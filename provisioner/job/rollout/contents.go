@@ -46,7 +46,8 @@ func checkImageArgs(p planner, m Machine, n *PlanNode) []finding.Finding {
 	if len(ignored) == 0 {
 		return nil
 	}
-	f := finding.Find(finding.CodeKernelArgsIgnored, m.Name, "it boots with GRUB, which would ignore these kernel arguments of its schematic: %s", strings.Join(ignored, " "))
+	f := finding.Find(finding.CodeKernelArgsIgnored, m.Name,
+		"it boots with GRUB, which would ignore these kernel arguments of its schematic: %s", strings.Join(ignored, " "))
 	if n.Version.Compare(firstWithUKICmdline) < 0 || len(d.ExtraKernelArgs) > 0 { // Talos refuses the two settings together
 		f.Hint = "also add them to machine.install.extraKernelArgs in a patch, and run " + advice.ConfigApply.Of(p.Cluster).Inline() + " before the upgrade"
 	}
@@ -109,7 +110,9 @@ func (n *node) verifyContents(ctx context.Context) error {
 		if m = n.r.surveyNode(ctx, Member{Host: n.record.Host}); m.Running.Reached && m.DetailsErr == nil {
 			return nil, false, nil
 		}
-		return []finding.Finding{finding.Find(finding.CodeUnreachable, n.record.Node, "does not report its extensions: %v", cmp.Or(m.DetailsErr, m.Running.Err))}, false, nil
+		return []finding.Finding{
+			finding.Find(finding.CodeUnreachable, n.record.Node, "does not report its extensions: %v", cmp.Or(m.DetailsErr, m.Running.Err)),
+		}, false, nil
 	})
 	if err != nil {
 		return err

@@ -104,7 +104,8 @@ func checkDrift(p planner, m Machine, n *PlanNode) []finding.Finding {
 		n.Stops = append(n.Stops, n.Version)
 	}
 	if i := slices.IndexFunc(p.Machines, func(o Machine) bool { return m.Drift.NewHost != "" && o.Host == m.Drift.NewHost }); i >= 0 {
-		return append(slices.Clone(m.Drift.Findings), finding.Find(finding.CodeAddressTaken, m.Name, "its new address %s belongs to %s", m.Drift.NewHost, p.Machines[i].Name))
+		return append(slices.Clone(m.Drift.Findings),
+			finding.Find(finding.CodeAddressTaken, m.Name, "its new address %s belongs to %s", m.Drift.NewHost, p.Machines[i].Name))
 	}
 	return m.Drift.Findings
 }

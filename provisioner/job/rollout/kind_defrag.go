@@ -62,7 +62,8 @@ func (k defragmentation) Plan(_ context.Context, s Survey) (Plan, []Task, error)
 	case len(s.Machines) == 0:
 		plan.Findings = append(plan.Findings, finding.Find(finding.CodeEtcdUnreachable, "", "no control plane responds"))
 	case s.Etcd.NoSpace() && slices.ContainsFunc(all, verdict.Database.Full):
-		plan.Findings = append(plan.Findings, finding.Find(finding.CodeEtcdFull, "", "etcd has raised NOSPACE with %s", all[slices.IndexFunc(all, verdict.Database.Full)]))
+		plan.Findings = append(plan.Findings,
+			finding.Find(finding.CodeEtcdFull, "", "etcd has raised NOSPACE with %s", all[slices.IndexFunc(all, verdict.Database.Full)]))
 	}
 	return plan, k.r.rebootTasks(plan, func(p PlanNode, r *Record) {
 		r.Disruption, r.Component, r.Message = DisruptionNone, componentEtcd, "a defragmentation of "+s.database(p.Node).String()

@@ -226,7 +226,8 @@ func (p planner) plan() Plan {
 func (p planner) planNode(m Machine) PlanNode {
 	n := PlanNode{
 		Node: m.Name, Host: m.Host, Role: m.Running.Role, Schematic: m.Running.Schematic, SecureBoot: m.SecureBoot,
-		Container: m.Running.Container, TargetSchematic: m.Schematic, Leader: p.Etcd.Leader() == m.Name, Stops: []release.Version{}, Findings: []finding.Finding{}, machine: m,
+		Container: m.Running.Container, TargetSchematic: m.Schematic, Leader: p.Etcd.Leader() == m.Name,
+		Stops: []release.Version{}, Findings: []finding.Finding{}, machine: m,
 	}
 	if n.TargetSchematic == "" && m.InFlight { // it may have booted a wrong one
 		n.TargetSchematic = m.Last.Schematic
@@ -273,7 +274,9 @@ func (p planner) planNode(m Machine) PlanNode {
 // mayHideDrift reports whether a finding leaves open that the node runs what is asked for. A node that is only not
 // ready has been compared. It still blocks the run.
 func mayHideDrift(f finding.Finding) bool {
-	return f.Blocks == finding.ScopeRun && !slices.Contains([]finding.Code{finding.CodeNotRunning, finding.CodeNotReady, finding.CodeNotRegistered, finding.CodeFailing, finding.CodeRetrying, finding.CodeDiagnostic}, f.Code)
+	return f.Blocks == finding.ScopeRun && !slices.Contains([]finding.Code{
+		finding.CodeNotRunning, finding.CodeNotReady, finding.CodeNotRegistered, finding.CodeFailing, finding.CodeRetrying, finding.CodeDiagnostic,
+	}, f.Code)
 }
 
 // minutesPerReboot is what an estimate assumes for a drain, a reboot and the gates of one node.

@@ -10,7 +10,8 @@ var transient = map[finding.Code]bool{
 	finding.CodeUnreachable: true, finding.CodeRoleUnknown: true, finding.CodeNotRunning: true, finding.CodeKubernetesAPI: true,
 	finding.CodeEtcdUnreachable: true, finding.CodeEtcdMembers: true, finding.CodeEtcdLearner: true, finding.CodeEtcdErrors: true,
 	finding.CodeEtcdNoLeader: true, finding.CodeEtcdLeaders: true, finding.CodeEtcdLag: true, finding.CodeQuorum: true,
-	finding.CodeConfigUnknown: true, finding.CodeComponentsUnknown: true, finding.CodeNotRegistered: true, finding.CodeNotReady: true, finding.CodeBudget: true, finding.CodeCanaryHeld: true, finding.CodeHealth: true,
+	finding.CodeConfigUnknown: true, finding.CodeComponentsUnknown: true, finding.CodeNotRegistered: true,
+	finding.CodeNotReady: true, finding.CodeBudget: true, finding.CodeCanaryHeld: true, finding.CodeHealth: true,
 	finding.CodeFailing: true, finding.CodeRetrying: true, finding.CodeDiagnostic: true,
 }
 

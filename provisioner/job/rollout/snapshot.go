@@ -34,7 +34,8 @@ func (r *Runner) planSnapshot(plan *Plan, run Run) {
 	switch {
 	case r.o.Snapshots == nil || !changesControlPlane || run.Snapshot != "":
 	case r.skipsSnapshot(run):
-		plan.Findings = append(plan.Findings, finding.Find(finding.CodeNoSnapshot, "", "accepted risk (--no-snapshot): control planes change without an etcd snapshot").About(r.o.Cluster, ""))
+		plan.Findings = append(plan.Findings,
+			finding.Find(finding.CodeNoSnapshot, "", "accepted risk (--no-snapshot): control planes change without an etcd snapshot").About(r.o.Cluster, ""))
 	default:
 		plan.Snapshot = r.o.Snapshots.Folder()
 	}

@@ -31,7 +31,9 @@ func restarting(step handler) handler {
 			return transition{}, err
 		}
 		host, err := n.awaitUndo(ctx)
-		return transition{State: lifecycle.Gated, Message: "retrying the change", Change: func(r *Record) { r.Host, r.Tried, r.TryEnds = host, time.Time{}, time.Time{} }}, err
+		return transition{
+			State: lifecycle.Gated, Message: "retrying the change", Change: func(r *Record) { r.Host, r.Tried, r.TryEnds = host, time.Time{}, time.Time{} },
+		}, err
 	}
 }
 

@@ -41,7 +41,8 @@ func (p planner) untestedFindings(plan Plan) []finding.Finding {
 
 	isProven := slices.ContainsFunc(p.Machines, func(m Machine) bool { return m.Running.Role == ControlPlane && m.runsMinorOf(p.Target) })
 	if !isProven {
-		found = slices.Insert(found, 0, finding.Find(finding.CodeUntested, "", "%s is untested with this version of provision, so no daemon starts the first upgrade to it", name))
+		found = slices.Insert(found, 0,
+			finding.Find(finding.CodeUntested, "", "%s is untested with this version of provision, so no daemon starts the first upgrade to it", name))
 	}
 
 	if first := p.chooseCanaries(plan); len(p.Canary) == 0 && len(first) > 0 {

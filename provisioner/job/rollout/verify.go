@@ -31,7 +31,9 @@ func verifyReboot(ctx context.Context, n *node) (transition, error) {
 		return transition{}, err
 	case n.blindReboots == 1 && (verdict == VerdictRolledBack || verdict == VerdictWrongSchematic):
 		n.blindReboots++ // only once, or a node that loses every order would reboot for ever (I7)
-		return transition{State: lifecycle.Drained, Message: "it has booted its old version, and can now install safely", Change: func(r *Record) { r.NetBooted = false }}, nil
+		return transition{
+			State: lifecycle.Drained, Message: "it has booted its old version, and can now install safely", Change: func(r *Record) { r.NetBooted = false },
+		}, nil
 	case verdict != VerdictUpgraded:
 		return n.rescueOrFail(ctx, verdict, seen)
 	}

@@ -52,7 +52,9 @@ func (r *Runner) isReverted(ctx context.Context, record Record) bool {
 func (n *node) awaitUnlessReverted(ctx context.Context, wait func(context.Context) error) error {
 	record := n.record
 	n.problem = ""
-	reverted, err := lifecycle.AwaitUnless(ctx, wait, n.r.o.Timeouts.Verify/10, n.r.o.Timeouts.Poll, func(ctx context.Context) bool { return n.r.isReverted(ctx, record) })
+	reverted, err := lifecycle.AwaitUnless(ctx, wait, n.r.o.Timeouts.Verify/10, n.r.o.Timeouts.Poll, func(ctx context.Context) bool {
+		return n.r.isReverted(ctx, record)
+	})
 	if !reverted {
 		return err
 	}

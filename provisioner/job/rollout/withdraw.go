@@ -87,7 +87,8 @@ func (r *Runner) requireNoUnbooted(ctx context.Context, run Run, n Record) error
 	}
 	m := r.surveyNode(ctx, Member{Name: n.Node, Host: n.Host})
 	m.Last, m.orderNote = n, notes[n.Host]
-	if f, refused := m.nextBoot().refusal(r.o.Cluster, n.Node, n.Host, "the inventory's version", release.Version{}, adviseResume(r.o.Cluster)); refused && m.Running.Reached {
+	if f, refused := m.nextBoot().refusal(r.o.Cluster, n.Node, n.Host, "the inventory's version", release.Version{},
+		adviseResume(r.o.Cluster)); refused && m.Running.Reached {
 		return fmt.Errorf("%w: %s has installed %s without booting it (%s): %s", ErrParked, n.Node, n.Target, f.Code, f.Hint)
 	}
 	return nil

@@ -260,7 +260,9 @@ func differences(before, after machineconfig.Tree) []difference {
 	}
 	for _, kind := range OrderedKinds {
 		if !slices.Equal(Names(before, kind, after), Names(after, kind, before)) {
-			found = append(found, difference{Place: machineconfig.Place{kind, []string{effective.Order}}, before: machineconfig.TextNode("before"), after: machineconfig.TextNode("after")})
+			found = append(found, difference{
+				Place: machineconfig.Place{kind, []string{effective.Order}}, before: machineconfig.TextNode("before"), after: machineconfig.TextNode("after"),
+			})
 		}
 	}
 	return slices.DeleteFunc(found, func(d difference) bool { return machineconfig.Within(machineconfig.InstallerImages, d.Place) })

@@ -145,7 +145,9 @@ func asStoredBefore115(d effective.Document) *yaml.Node {
 	case "EtcdMemberConfig":
 		return machineconfig.MappingOf("cluster", machineconfig.MappingOf("etcd", d.Root))
 	case "SeccompProfileConfig":
-		return machineconfig.MappingOf("machine", machineconfig.MappingOf("seccompProfiles", machineconfig.ListOf(machineconfig.MappingOf("name", machineconfig.TextNode(d.Name)), machineconfig.MappingOf("value", machineconfig.Find(d.Root, "profile")))))
+		return machineconfig.MappingOf("machine", machineconfig.MappingOf("seccompProfiles", machineconfig.ListOf(
+			machineconfig.MappingOf("name", machineconfig.TextNode(d.Name)),
+			machineconfig.MappingOf("value", machineconfig.Find(d.Root, "profile")))))
 	}
 
 	return nil

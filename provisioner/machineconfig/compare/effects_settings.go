@@ -50,7 +50,9 @@ func clusterDNS(s machineconfig.Side) string {
 }
 
 func seccompDefault(s machineconfig.Side) string {
-	return strconv.FormatBool(slices.ContainsFunc(strings.Fields(seccompDefaultKeys), func(key string) bool { return machineconfig.IsTrue(machineconfig.Scalar(s.First(key))) }))
+	return strconv.FormatBool(slices.ContainsFunc(strings.Fields(seccompDefaultKeys), func(key string) bool {
+		return machineconfig.IsTrue(machineconfig.Scalar(s.First(key)))
+	}))
 }
 
 // forwardsDNS reports whether pods get the node's DNS cache as their upstream.

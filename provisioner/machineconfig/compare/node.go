@@ -49,7 +49,9 @@ func OfNode(ctx context.Context, r Reader, host string, n inventory.Node, wanted
 	if err != nil {
 		return Node{}, err
 	}
-	d, err := known.Get(memo.KeyOf(active, stored, []byte(wanted.Digest()), []byte(provenance(wanted)), []byte(n.ID())), func() (Node, error) { return compareNode(n, observed{}, active, stored, wanted) })
+	d, err := known.Get(memo.KeyOf(active, stored, []byte(wanted.Digest()), []byte(provenance(wanted)), []byte(n.ID())), func() (Node, error) {
+		return compareNode(n, observed{}, active, stored, wanted)
+	})
 	if err != nil {
 		return d, err
 	}

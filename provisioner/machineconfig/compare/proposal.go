@@ -28,7 +28,9 @@ func (p Proposal) Read(n inventory.Node) (c machineconfig.Config, ok bool, err e
 	if c, ok, err = p.source.Read(n); err == nil {
 		return c, ok, nil
 	}
-	for _, known := range []error{machineconfig.ErrProposedCommand, machineconfig.ErrProposedHostFile, machineconfig.ErrProposedEncrypted, machineconfig.ErrProposedTemplate} {
+	for _, known := range []error{
+		machineconfig.ErrProposedCommand, machineconfig.ErrProposedHostFile, machineconfig.ErrProposedEncrypted, machineconfig.ErrProposedTemplate,
+	} {
 		if errors.Is(err, known) {
 			return machineconfig.Config{}, false, known
 		}

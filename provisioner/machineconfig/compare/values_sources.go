@@ -67,7 +67,8 @@ func hidesKey(c machineconfig.Config, p machineconfig.Place) bool {
 		return false
 	}
 	all, sets := c.Ingredients(), func(x *machineconfig.Index) bool { return x.Keys[p.Joined()] }
-	return anyIs(all, machineconfig.Confidential, func(x *machineconfig.Index) bool { return x.QuotedIn(p.Last()) }) || anyIs(all, machineconfig.Confidential, sets) && !anyIs(all, machineconfig.Public, sets)
+	return anyIs(all, machineconfig.Confidential, func(x *machineconfig.Index) bool { return x.QuotedIn(p.Last()) }) ||
+		anyIs(all, machineconfig.Confidential, sets) && !anyIs(all, machineconfig.Public, sets)
 }
 
 // setBy names the sources that set or remove a key. Several may add to a list or a document, and the last one wins otherwise.

@@ -104,7 +104,10 @@ func (g Given) Derive(running []RunningNode) (Derivation, error) {
 	for i := range nodes {
 		nodes[i].Node.ClusterEndpoint = endpoint
 	}
-	d := &deriver{Derivation: Derivation{Nodes: nodes, Files: []DerivedFile{{Path: machineconfig.SecretsFile, Secret: true, Data: bundle}}}, given: g, sorter: newSorter(g)}
+	d := &deriver{
+		Derivation: Derivation{Nodes: nodes, Files: []DerivedFile{{Path: machineconfig.SecretsFile, Secret: true, Data: bundle}}},
+		given:      g, sorter: newSorter(g),
+	}
 	d.dhcp = d.workersUseDHCP()
 	d.hostname = d.nameNewNodes()
 	if err := d.chooseContract(); err != nil {

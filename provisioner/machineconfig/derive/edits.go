@@ -41,7 +41,8 @@ func editsBetween(generated, running machineconfig.Tree, n inventory.Node) []mac
 			return places[1].Kind == d.Kind && machineconfig.Scalar(d.Root, places[1].Path...) != ""
 		})
 		switch {
-		case before != nil && (!keepsOrder(running, generated, d.Kind) || machineconfig.Canonical(before) != machineconfig.Canonical(d.Root) && hasExpression(d.Kind, before)):
+		case before != nil && (!keepsOrder(running, generated, d.Kind) ||
+			machineconfig.Canonical(before) != machineconfig.Canonical(d.Root) && hasExpression(d.Kind, before)):
 			if e.Remove = true; d.Kind == machineconfig.UnattendedKind && installer == "" {
 				machineconfig.SetValue(d.Root, []string{"installer", "image"}, nil) // the inventory adds it again
 			} else if d.Kind == machineconfig.UnattendedKind {
@@ -60,7 +61,8 @@ func editsBetween(generated, running machineconfig.Tree, n inventory.Node) []mac
 // hasExpression reports whether a document is replaced as a whole, because each patch of one
 // replaces its expression, even with none (cel.Expression.Merge).
 func hasExpression(kind string, root *yaml.Node) bool {
-	return slices.Contains([]string{machineconfig.UnattendedKind, "VolumeConfig", "OOMConfig"}, kind) || kind != machineconfig.MainKind && strings.Contains(machineconfig.Canonical(root), `{"match""`)
+	return slices.Contains([]string{machineconfig.UnattendedKind, "VolumeConfig", "OOMConfig"}, kind) ||
+		kind != machineconfig.MainKind && strings.Contains(machineconfig.Canonical(root), `{"match""`)
 }
 
 // keepsOrder reports whether documents are in their order when the new ones follow the generated ones.
@@ -83,7 +85,9 @@ func appendEdits(edits []machineconfig.Edit, e machineconfig.Edit, before *yaml.
 	count := len(edits)
 	for _, key := range machineconfig.KeysOf(before, e.Value) {
 		if len(e.Path) > 0 || !slices.Contains(machineconfig.Header, key) {
-			below := machineconfig.Edit{Place: machineconfig.Place{e.Kind, append(slices.Clone(e.Path), key)}, Document: e.Document, Value: machineconfig.Find(e.Value, key)}
+			below := machineconfig.Edit{
+				Place: machineconfig.Place{e.Kind, append(slices.Clone(e.Path), key)}, Document: e.Document, Value: machineconfig.Find(e.Value, key),
+			}
 			edits = appendEdits(edits, below, machineconfig.Find(before, key))
 		}
 	}
@@ -117,7 +121,8 @@ func replaces(value, old *yaml.Node) bool {
 // replacedWhole are the mappings that a patch replaces, and those whose parts make no sense alone.
 var replacedWhole = append(machineconfig.MainKeys("cluster.apiServer.auditPolicy", "machine.install.diskSelector", "machine.systemDiskEncryption",
 	"machine.ca", "cluster.ca", "cluster.aggregatorCA", "cluster.etcd.ca", "cluster.network.cni"),
-	machineconfig.At("EtcdCAConfig", "issuingCA"), machineconfig.At("KubeAuditPolicyConfig", "configuration"), machineconfig.At("KubeAuthenticationConfig", "configuration"))
+	machineconfig.At("EtcdCAConfig", "issuingCA"), machineconfig.At("KubeAuditPolicyConfig", "configuration"),
+	machineconfig.At("KubeAuthenticationConfig", "configuration"))
 
 // WithoutVersions gives the images of a running config the names that the inventory generates. An image
 // of another registry keeps its name, with a template for its version.

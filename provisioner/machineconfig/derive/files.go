@@ -47,7 +47,8 @@ func fileOfPiece(i int) string {
 // hasImage reports whether an edit has an image whose version is a template.
 func hasImage(e machineconfig.Edit) bool {
 	text := machineconfig.Canonical(e.Value)
-	return strings.Contains(text, versionInTemplate) && slices.ContainsFunc(machineconfig.ComponentImages, func(images []machineconfig.Place) bool { return machineconfig.Within(images, e.Place) }) ||
+	return strings.Contains(text, versionInTemplate) &&
+		slices.ContainsFunc(machineconfig.ComponentImages, func(images []machineconfig.Place) bool { return machineconfig.Within(images, e.Place) }) ||
 		strings.Contains(text, talosInTemplate) && slices.ContainsFunc(machineconfig.InstallerImages, e.Contains)
 }
 

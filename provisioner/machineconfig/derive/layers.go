@@ -22,7 +22,8 @@ type sharing struct {
 
 // sharings are tried in this order, because Talos merges some values in ways that depend on what an earlier patch has set.
 var sharings = []sharing{
-	{machineconfig.AllLayer, true, true}, {machineconfig.AllLayer, false, true}, {machineconfig.RoleLayer, true, true}, {machineconfig.AllLayer, true, false}, {machineconfig.AllLayer, false, false}, {first: machineconfig.NodeLayer},
+	{machineconfig.AllLayer, true, true}, {machineconfig.AllLayer, false, true}, {machineconfig.RoleLayer, true, true},
+	{machineconfig.AllLayer, true, false}, {machineconfig.AllLayer, false, false}, {first: machineconfig.NodeLayer},
 }
 
 // unit is what goes into a layer as a whole: one edit, the hostname of a node, or its links, which depend on each other.
@@ -63,7 +64,8 @@ func (d *deriver) findPatches() (err error) {
 			continue
 		}
 		worker, errWorker := d.generate(d.newWorker(), d.Files)
-		if d.SharesNetwork = d.dhcp || len(worker.Of().Facts.Links.All) > 0; !triesWorker || errWorker == nil && (compare.MayBeValid(worker) || !compare.MayBeValid(bare)) {
+		if d.SharesNetwork = d.dhcp || len(worker.Of().Facts.Links.All) > 0; !triesWorker ||
+			errWorker == nil && (compare.MayBeValid(worker) || !compare.MayBeValid(bare)) {
 			return nil
 		}
 		err = cmp.Or(errWorker, errors.New("the patches would give a new worker an invalid config"))
@@ -196,7 +198,8 @@ func (d *deriver) filterFor(layer int, controlPlane machineconfig.Tree) func(mac
 	worker, err := machineconfig.DocumentsOf(c.Data())
 	return func(e machineconfig.Edit) bool {
 		ours, theirs := controlPlane.Root(e.ID()), machineconfig.Tree(worker).Root(e.ID())
-		sameDefault := (ours == nil) == (theirs == nil) && machineconfig.Canonical(machineconfig.Find(ours, e.Path...)) == machineconfig.Canonical(machineconfig.Find(theirs, e.Path...))
+		sameDefault := (ours == nil) == (theirs == nil) &&
+			machineconfig.Canonical(machineconfig.Find(ours, e.Path...)) == machineconfig.Canonical(machineconfig.Find(theirs, e.Path...))
 		return err == nil && sameDefault && !e.IsForControlPlanes()
 	}
 }

@@ -36,7 +36,8 @@ func (s *sorter) checkNames() error {
 func (s *sorter) named(id machineconfig.DocumentID, path []string) (secret, said bool) {
 	longest := 0
 	for i, name := range slices.Concat(s.secret, s.plain) {
-		if strings.HasPrefix(machineconfig.KeyName(id, path)+".", name+".") || strings.HasPrefix(machineconfig.KeyName(machineconfig.DocumentID{Kind: id.Kind}, path)+".", name+".") {
+		if strings.HasPrefix(machineconfig.KeyName(id, path)+".", name+".") ||
+			strings.HasPrefix(machineconfig.KeyName(machineconfig.DocumentID{Kind: id.Kind}, path)+".", name+".") {
 			if s.matched[name] = true; len(name) > longest {
 				secret, longest = i < len(s.secret), len(name)
 			}

@@ -48,7 +48,8 @@ func withoutCertificates(text string) string {
 // looksSecret judges a value by its key and its form.
 func looksSecret(p machineconfig.Place, text string) bool {
 	switch key := p.Last(); {
-	case slices.Contains(machineconfig.Grammar, key) && key != "version", text == "true", text == "false", machineconfig.Within(machineconfig.Tunables, p) && machineconfig.Quantity.MatchString(text):
+	case slices.Contains(machineconfig.Grammar, key) && key != "version", text == "true", text == "false",
+		machineconfig.Within(machineconfig.Tunables, p) && machineconfig.Quantity.MatchString(text):
 		return false
 	case isCredentialKey(key) && !duration.MatchString(text) && (key != "key" || !p.Passes(selectors)), hasCredential(p, text):
 		return true
@@ -91,7 +92,8 @@ func wordsOf(text string) []string {
 
 // mayBeToken is for the words of a URL's path, which are otherwise short names and versions.
 func mayBeToken(word string) bool {
-	return len(word) >= 2*machineconfig.ShortestWord || len(word) >= machineconfig.ShortestWord && strings.ContainsFunc(word, unicode.IsDigit) && !apiVersion.MatchString(word)
+	return len(word) >= 2*machineconfig.ShortestWord ||
+		len(word) >= machineconfig.ShortestWord && strings.ContainsFunc(word, unicode.IsDigit) && !apiVersion.MatchString(word)
 }
 
 // looksRandom is true for hex and base64, which change between digits, small letters and capitals more often than names do.

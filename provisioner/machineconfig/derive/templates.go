@@ -128,9 +128,15 @@ func (t templater) setting(p machineconfig.Place, text string) string {
 		value, instead string
 	}{
 		{machineconfig.EndpointPlaces, n.ClusterEndpoint, "{{ .clusterEndpoint }}"},
-		{[]machineconfig.Place{machineconfig.At(machineconfig.MainKind, "cluster.clusterName"), machineconfig.At("KubeClusterConfig", "clusterName")}, n.Cluster, "{{ .cluster }}"},
+		{
+			[]machineconfig.Place{machineconfig.At(machineconfig.MainKind, "cluster.clusterName"), machineconfig.At("KubeClusterConfig", "clusterName")},
+			n.Cluster, "{{ .cluster }}",
+		},
 		{machineconfig.MainKeys("machine.install.disk"), n.InstallDisk, orRunning("installDisk", n.InstallDisk)},
-		{machineconfig.WholeKinds(machineconfig.UnattendedKind), machineconfig.MatchOfPath(n.InstallDisk), strings.Replace(machineconfig.MatchOfPath(n.InstallDisk), n.InstallDisk, orRunning("installDisk", n.InstallDisk), 1)},
+		{
+			machineconfig.WholeKinds(machineconfig.UnattendedKind), machineconfig.MatchOfPath(n.InstallDisk),
+			strings.Replace(machineconfig.MatchOfPath(n.InstallDisk), n.InstallDisk, orRunning("installDisk", n.InstallDisk), 1),
+		},
 		{machineconfig.NameserverPlaces, n.DNS0, orRunning("dns0", n.DNS0)},
 		{machineconfig.NameserverPlaces, n.DNS1, orRunning("dns1", n.DNS1)},
 		{machineconfig.TimeServerPlaces, n.NTP, orRunning("ntp", n.NTP)},

@@ -91,7 +91,8 @@ func (v vote) namesHardware() bool {
 	e := v.edits[0]
 	text := machineconfig.CommonDevices.ReplaceAllString(v.signature, "")
 	text = machineconfig.EncodedData.ReplaceAllString(text, "")
-	return !v.network && (machineconfig.Within(machineconfig.DiskPlaces, e.Place) || machineconfig.DiskInVolume.MatchString(text)) || machineconfig.HardwareWords.MatchString(text)
+	return !v.network && (machineconfig.Within(machineconfig.DiskPlaces, e.Place) || machineconfig.DiskInVolume.MatchString(text)) ||
+		machineconfig.HardwareWords.MatchString(text)
 }
 
 // needsAll is true for what a node must not get from a majority. A deletion of a secret would fail in a clone without the

@@ -152,7 +152,10 @@ func planTable(a *session.App, p api.Plan) error {
 	}
 	rows := make([][]string, 0, len(p.Nodes))
 	for _, n := range p.Nodes {
-		rows = append(rows, []string{n.Node, string(n.Action), session.OrDash(string(n.Until)), session.OrDash(n.Power), session.OrDash(string(n.IdentifiedBy)), session.OrDash(n.TalosVersion), why(n)})
+		rows = append(rows, []string{
+			n.Node, string(n.Action), session.OrDash(string(n.Until)), session.OrDash(n.Power),
+			session.OrDash(string(n.IdentifiedBy)), session.OrDash(n.TalosVersion), why(n),
+		})
 	}
 	if err := session.Table(a.Out, []string{"NODE", "ACTION", "UNTIL", "POWER", "IDENTIFIED BY", "TALOS", "WHY"}, rows); err != nil {
 		return err

@@ -216,7 +216,8 @@ func confirmRemoval(ctx context.Context, s *session.Session, plan remove.Removal
 		fate = " and POWERED OFF"
 	}
 	if !s.Terminal {
-		return session.ExitWith(session.ExitRefused, plan.Node+" would be removed from "+plan.Cluster+strings.ToLower(fate)+", but there is no terminal to confirm: pass --yes")
+		return session.ExitWith(session.ExitRefused,
+			plan.Node+" would be removed from "+plan.Cluster+strings.ToLower(fate)+", but there is no terminal to confirm: pass --yes")
 	}
 	session.Say(s.ErrOut, "\n%s will be REMOVED from %s%s.\nContinue? Type yes: ", plan.Node, plan.Cluster, fate)
 	return s.AskYes(ctx)

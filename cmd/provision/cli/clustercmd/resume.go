@@ -237,7 +237,8 @@ func (r *resumption) confirmRepeatedLoss(ctx context.Context) error {
 	if i < 0 {
 		return nil
 	}
-	session.Say(s.ErrOut, "warning: unless you have reverted it, the inventory asks for the Talos that %s could not boot\n", strings.Join(r.before.Blockers[i].Nodes, ", "))
+	session.Say(s.ErrOut, "warning: unless you have reverted it, the inventory asks for the Talos that %s could not boot\n",
+		strings.Join(r.before.Blockers[i].Nodes, ", "))
 	switch {
 	case s.Flags.Yes:
 		return nil

@@ -107,7 +107,9 @@ func rotateSecrets(ctx context.Context, a *session.App, f rotateFlags) error {
 	if err != nil {
 		return session.UsageError("rotate the secrets of %s: %v", f.Cluster, err)
 	}
-	return s.WithInventory(ctx, session.Need{Duty: unlessDry(s, daemon.Works), InUse: session.ExitRefused, Rewrites: file.Path}, func(ctx context.Context, d session.Daemon) error {
+	return s.WithInventory(ctx, session.Need{
+		Duty: unlessDry(s, daemon.Works), InUse: session.ExitRefused, Rewrites: file.Path,
+	}, func(ctx context.Context, d session.Daemon) error {
 		if err := runJob(ctx, s, d, &rotationJob{s: s, d: d, flags: f, file: file}); err != nil || s.Flags.DryRun {
 			return cmp.Or(refuseOutdatedBundle(s), err) // git may have replaced the file meanwhile
 		}
@@ -207,7 +209,8 @@ func (j *rotationJob) RunRollout(ctx context.Context) (progress rotate.Progress,
 		}
 		return progress, nil
 	case errors.Is(err, session.ErrInterruptedEarly): // that is only true of this rollout
-		return progress, session.ExitWith(session.ExitInterrupted, fmt.Sprintf("interrupted: %s has the unfinished rotation; continue it with %s", session.RootForReports(j.file.Path), j.again()))
+		return progress, session.ExitWith(session.ExitInterrupted,
+			fmt.Sprintf("interrupted: %s has the unfinished rotation; continue it with %s", session.RootForReports(j.file.Path), j.again()))
 	case err == nil, pass.ended.Withdrawn:
 		return progress, nil
 	case errors.Is(err, api.ErrBusy), errors.Is(err, api.ErrPlanChanged):
@@ -294,7 +297,9 @@ func (j *passJob) review() error {
 		return err
 	}
 	if pass := j.planned.Rotation; pass == nil || pass.OtherChanges {
-		return session.ExitWith(session.ExitRefused, fmt.Sprintf("the configs have changes besides the rotation: apply both with %s, and continue with %s", advice.ConfigApply.Of(j.request.Cluster).Inline(), j.rotation.again()))
+		return session.ExitWith(session.ExitRefused,
+			fmt.Sprintf("the configs have changes besides the rotation: apply both with %s, and continue with %s",
+				advice.ConfigApply.Of(j.request.Cluster).Inline(), j.rotation.again()))
 	}
 	return nil
 }

@@ -63,7 +63,8 @@ func (j *rotationJob) requireSecondCopy(ctx context.Context) error {
 	if j.isInGit(ctx) {
 		remedy = "commit and push that file, or " + lasting
 	}
-	return session.ExitWith(session.ExitRefused, fmt.Sprintf("%s has %s, and its recovery copy ends with this CI job, so no node has got it: %s; then run %s", file, pass, remedy, j.again()))
+	return session.ExitWith(session.ExitRefused,
+		fmt.Sprintf("%s has %s, and its recovery copy ends with this CI job, so no node has got it: %s; then run %s", file, pass, remedy, j.again()))
 }
 
 // awaitDelivery returns when the daemon may have another bundle, or at the deadline.

@@ -37,7 +37,8 @@ func importSecrets(ctx context.Context, s *session.Session, cluster, talosconfig
 		return err
 	}
 	if state := file.Bundle.Rotation; state != nil {
-		return session.ExitWith(session.ExitRefused, fmt.Sprintf("%s has an unfinished rotation, in the pass %s: pull, or finish it with `%s`", file.Path, state.Pass, s.Flags.Propose("cluster rotate")))
+		return session.ExitWith(session.ExitRefused,
+			fmt.Sprintf("%s has an unfinished rotation, in the pass %s: pull, or finish it with `%s`", file.Path, state.Pass, s.Flags.Propose("cluster rotate")))
 	}
 	controlPlanes, err := readControlPlanes(ctx, s, cluster, talosconfig)
 	if err != nil {
@@ -141,7 +142,8 @@ func readControlPlanes(ctx context.Context, s *session.Session, cluster, talosco
 			"if `talosctl rotate-ca` was interrupted, finish it with `talosctl edit machineconfig`: give every node the new CA as machine.ca, and then remove the old one from machine.acceptedCAs",
 			read[0].Node.Name, session.FoldNames(rejecting)))
 	case len(read) == 0:
-		return nil, session.ExitWith(session.ExitFailed, strings.Join(append([]string{"no control plane of " + cluster + " can be read: check their addresses in the inventory"}, failures...), "\n"))
+		return nil, session.ExitWith(session.ExitFailed,
+			strings.Join(append([]string{"no control plane of " + cluster + " can be read: check their addresses in the inventory"}, failures...), "\n"))
 	}
 	for _, failure := range failures {
 		session.Say(s.ErrOut, "warning: %s\n", failure)

@@ -29,7 +29,8 @@ func renewTalosconfig(ctx context.Context, s *session.Session, cluster string, b
 	last, files := b.Retired[len(b.Retired)-1], s.TalosconfigsOf(cluster)
 	for _, file := range files {
 		if err := renewTalosconfigFile(ctx, s, cluster, file, b); err != nil {
-			return session.ExitWith(session.ExitFailed, fmt.Sprintf("renew the talosconfig %s: %v; when that is fixed, run `%s`", file, err, s.Flags.Propose("cluster rotate", "--from-cluster")))
+			return session.ExitWith(session.ExitFailed,
+				fmt.Sprintf("renew the talosconfig %s: %v; when that is fixed, run `%s`", file, err, s.Flags.Propose("cluster rotate", "--from-cluster")))
 		}
 	}
 	if last.TalosCA != "" && !last.Reverted && len(files) == 0 {

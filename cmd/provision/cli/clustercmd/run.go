@@ -86,7 +86,9 @@ func Provision(ctx context.Context, a *session.App) error {
 
 func installNodes(ctx context.Context, s *session.Session, request api.RunRequest) error {
 	f := s.Flags
-	return s.WithInventory(ctx, session.Need{Duty: unlessDry(s, daemon.Boots), Read: func() error { return choose(s) }, Kubeconfig: f.Kubeconfig}, func(ctx context.Context, d session.Daemon) error {
+	return s.WithInventory(ctx, session.Need{
+		Duty: unlessDry(s, daemon.Boots), Read: func() error { return choose(s) }, Kubeconfig: f.Kubeconfig,
+	}, func(ctx context.Context, d session.Daemon) error {
 		if f.Compares || f.DryRun {
 			ctx = memo.RememberDials(ctx)
 		}

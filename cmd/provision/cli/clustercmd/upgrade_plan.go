@@ -42,7 +42,9 @@ func tellUpgradePlan(s *session.Session, plan rollout.Plan) error {
 	if err := upgradeTable(s.Out, plan); err != nil {
 		return err
 	}
-	for _, g := range session.Grouped(plan.Nodes, func(n rollout.PlanNode) string { return strings.Join(n.Keys, "\n") }, func(n rollout.PlanNode) string { return n.Node }) {
+	for _, g := range session.Grouped(plan.Nodes,
+		func(n rollout.PlanNode) string { return strings.Join(n.Keys, "\n") },
+		func(n rollout.PlanNode) string { return n.Node }) {
 		if g.Key != "" {
 			session.Say(s.Out, "\n")
 			session.SayList(s.Out, session.FoldNames(g.Names), strings.Split(g.Key, "\n"))
@@ -223,7 +225,8 @@ func confirmPlan(ctx context.Context, s *session.Session, plan rollout.Plan) err
 	kind := kinds.Of(plan.Software)
 	does, how := cmp.Or(kind.Effect, kind.Done), kinds.Fill(kind.Question, "{to}", plan.Target.String(), "{reboots}", strconv.Itoa(plan.Reboots))
 	if !s.Terminal {
-		return session.ExitWith(session.ExitRefused, fmt.Sprintf("%s of %s would be %s, but there is no terminal to confirm: pass --yes", english.Plural(len(nodes), "node", ""), plan.Cluster, does))
+		return session.ExitWith(session.ExitRefused,
+			fmt.Sprintf("%s of %s would be %s, but there is no terminal to confirm: pass --yes", english.Plural(len(nodes), "node", ""), plan.Cluster, does))
 	}
 	session.Say(s.ErrOut, "\nThese nodes of %s (%d) will be %s:\n", plan.Cluster, len(nodes), how)
 	for i := 0; i < len(nodes); {

@@ -154,7 +154,8 @@ func (d *discoveryResult) print(write bool, answered int) error {
 			session.Say(d.Out, "\n%s", session.Lines(c.Diff()))
 		}
 	}
-	session.Say(d.Out, "\n%d of %d BMCs responded; new nodes: %d, updated: %d, unchanged: %d, conflicts: %d\n", answered, d.bmcs(func(discovery.Status) bool { return true }),
+	session.Say(d.Out, "\n%d of %d BMCs responded; new nodes: %d, updated: %d, unchanged: %d, conflicts: %d\n",
+		answered, d.bmcs(func(discovery.Status) bool { return true }),
 		d.report.Count(discovery.Add), d.report.Count(discovery.Patch), d.report.Count(discovery.Unchanged), d.report.Count(discovery.Conflict))
 	switch {
 	case len(d.written) > 0:

@@ -171,7 +171,8 @@ func nodeFiles(a *session.App, table sheet.Table, folder, file string, install b
 		case cluster == "":
 			return nil, nil, nil, session.UsageError("%s, line %d: %s has no cluster: pass --cluster NAME, or add a cluster column", file, row.Line, name)
 		case !ClusterName.MatchString(cluster) || !ClusterName.MatchString(name):
-			return nil, nil, nil, session.UsageError("%s, line %d: %q and %q must be valid directory and file names: remove spaces and slashes", file, row.Line, cluster, name)
+			return nil, nil, nil, session.UsageError("%s, line %d: %q and %q must be valid directory and file names: remove spaces and slashes",
+				file, row.Line, cluster, name)
 		}
 		node := path.Join(cluster, name+".yaml")
 		if first, twice := rows[node]; twice {
@@ -253,7 +254,8 @@ func printImport(a *session.App, r ImportResult, changes []discovery.Change, sec
 		session.Say(a.Out, "Skipped columns %s: the inventory must not contain passwords. Reference a variable or a file in _defaults.yaml: bmc.passwordEnv or bmc.passwordFile\n", session.Lines(strings.Join(secret, ", ")))
 	}
 	if len(r.Present) > 0 {
-		session.Say(a.Out, "%s not changed: %s\n", english.Plural(len(r.Present), "file already exists and was", "files already exist and were"), strings.Join(r.Present, ", "))
+		session.Say(a.Out, "%s not changed: %s\n",
+			english.Plural(len(r.Present), "file already exists and was", "files already exist and were"), strings.Join(r.Present, ", "))
 	}
 	if r.Written && len(r.Defaults) > 0 {
 		session.Say(a.Out, "talosVersion was written to %s\n", strings.Join(r.Defaults, ", "))

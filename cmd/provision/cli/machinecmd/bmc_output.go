@@ -110,7 +110,8 @@ func (c *bmcCommands) printInfo(r *bmcRun) error {
 		id := m.Identity
 		rows = append(rows, []string{
 			session.OrDash(m.Result.Node), m.Result.Address, session.OrDash(id.Vendor), session.OrDash(id.Model), session.OrDash(id.Facts.Serial),
-			session.OrDash(id.Facts.BoardSerial), session.OrDash(cmp.Or(id.Facts.UUID, id.Facts.GUID)), session.OrDash(string(id.PowerState)), session.OrDash(bootText(m.Result.Boot)),
+			session.OrDash(id.Facts.BoardSerial), session.OrDash(cmp.Or(id.Facts.UUID, id.Facts.GUID)),
+			session.OrDash(string(id.PowerState)), session.OrDash(bootText(m.Result.Boot)),
 		})
 	}
 	if err := session.Table(c.Out, []string{"NODE", "BMC", "VENDOR", "MODEL", "SERIAL", "BOARD SERIAL", "UUID", "POWER", "BOOT"}, rows); err != nil {

@@ -53,7 +53,8 @@ func (c *bmcCommands) run(ctx context.Context, job outofband.Job, show func(*bmc
 	case c.Terminal:
 		o.Confirm = func(ctx context.Context, asked []*outofband.Machine) error { return c.confirm(ctx, r, asked) }
 	case asked > 0:
-		return session.ExitWith(session.ExitRefused, fmt.Sprintf("%s would be %s, but there is no terminal to confirm: pass --yes", english.Plural(asked, "machine", ""), job.WillBe))
+		return session.ExitWith(session.ExitRefused,
+			fmt.Sprintf("%s would be %s, but there is no terminal to confirm: pass --yes", english.Plural(asked, "machine", ""), job.WillBe))
 	}
 	closeTrace, err := c.openTrace(&o)
 	if err != nil {

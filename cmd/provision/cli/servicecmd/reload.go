@@ -84,7 +84,8 @@ func awaitReload(ctx context.Context, remote *client.Client, commit string, time
 			return info, session.UsageError("the daemon's inventory is %s, which is not a git branch: omit --commit", info.Source)
 		case info.Looking:
 		case info.Refused != nil && (commit == "" || info.Refused.Generation == commit):
-			return info, session.ExitWith(session.ExitFailed, fmt.Sprintf("the daemon rejected %s, and continues with %s: %s", cmp.Or(info.Refused.Generation, "the latest inventory"), info.Generation, RefusalReason(*info.Refused)))
+			return info, session.ExitWith(session.ExitFailed, fmt.Sprintf("the daemon rejected %s, and continues with %s: %s",
+				cmp.Or(info.Refused.Generation, "the latest inventory"), info.Generation, RefusalReason(*info.Refused)))
 		case commit == "":
 			return info, nil
 		}
@@ -93,7 +94,8 @@ func awaitReload(ctx context.Context, remote *client.Client, commit string, time
 			return info, ctx.Err()
 		case <-late:
 			if commit == "" {
-				return info, session.ExitWith(session.ExitFailed, fmt.Sprintf("timed out after %s: the daemon is still reading %s; its log shows what it is waiting for", timeout, info.Source))
+				return info, session.ExitWith(session.ExitFailed,
+					fmt.Sprintf("timed out after %s: the daemon is still reading %s; its log shows what it is waiting for", timeout, info.Source))
 			}
 			return info, session.ExitWith(session.ExitFailed, fmt.Sprintf("timed out after %s: the daemon uses %s, not %s; check that this commit is the head of the branch that the daemon follows", timeout, info.Generation, commit))
 		case <-tick.C:

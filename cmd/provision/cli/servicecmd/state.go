@@ -296,7 +296,8 @@ func check(ctx context.Context, a *session.App) error {
 		return session.ExitWith(session.ExitFailed, fmt.Sprintf("the state %s has an invalid meta page: %s", report.Location, remedy))
 	}
 	if err == nil && len(report.Problems) > 0 {
-		err = session.ExitWith(session.ExitFailed, fmt.Sprintf("the state %s is damaged: %s; move it aside and restore a backup", report.Location, english.Plural(len(report.Problems), "problem", "")))
+		err = session.ExitWith(session.ExitFailed,
+			fmt.Sprintf("the state %s is damaged: %s; move it aside and restore a backup", report.Location, english.Plural(len(report.Problems), "problem", "")))
 	}
 	return err
 }

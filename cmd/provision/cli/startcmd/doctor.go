@@ -182,7 +182,8 @@ func checkInventory(s *session.Session, o *doctor.Options) (_ []doctor.Finding, 
 		o.Images = host.Images(session.ToInstall(nodes))
 		configs = examineConfigs(s, session.ToInstall(nodes))
 	}
-	return slices.Concat([]doctor.Finding{finding}, configs, inventorycmd.ExamineRanges(s, tree.Nodes, nodes), examineSecrets(secrets), examineDrivers(c.PowerDrivers)), clusters
+	return slices.Concat([]doctor.Finding{finding}, configs, inventorycmd.ExamineRanges(s, tree.Nodes, nodes),
+		examineSecrets(secrets), examineDrivers(c.PowerDrivers)), clusters
 }
 
 // checkBackupStorage ends at the first problem, because the clusters share the storage.

@@ -120,7 +120,8 @@ func convertFolder(ctx context.Context, a *session.App, e *encryption) error {
 		return err
 	}
 	if whole := slices.IndexFunc(s.Tree.Nodes, func(n inventory.Node) bool { return n.MachineConfig != "" }); whole >= 0 {
-		session.Say(a.ErrOut, "Full machine configs, such as that of %s, are left unchanged. To encrypt them, see %s\n", s.Tree.Nodes[whole].ID(), session.EncryptingURL())
+		session.Say(a.ErrOut, "Full machine configs, such as that of %s, are left unchanged. To encrypt them, see %s\n",
+			s.Tree.Nodes[whole].ID(), session.EncryptingURL())
 	}
 	return session.Tell(a.Out, "Next: commit the directory. New secrets are encrypted from now on.\n")
 }
