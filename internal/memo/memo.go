@@ -1,4 +1,4 @@
-// Package memo remembers the results of expensive work for a while.
+// Package memo caches the results of expensive work for a while, including attempts to connect.
 package memo
 
 import (

@@ -1,4 +1,3 @@
-// Package system names the person behind a process of root.
 package system
 
 import (

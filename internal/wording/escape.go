@@ -19,7 +19,7 @@ func EscapeLine(value string) string {
 	return lineCommand.ReplaceAllString(Escape(breaks.Replace(value)), `$1\u003a$2`)
 }
 
-// EscapeLines is like Line for a value that may have several lines. It keeps the line breaks.
+// EscapeLines is like EscapeLine for a value that may have several lines. It keeps the line breaks.
 func EscapeLines(value string) string {
 	lines := strings.Split(value, "\n")
 	for i, l := range lines {
@@ -73,7 +73,7 @@ func isControl(r rune) bool {
 	return r != '\n' && r != '\t' && (unicode.IsControl(r) || r == utf8.RuneError || unicode.In(r, unicode.Cf, unicode.Zl, unicode.Zp))
 }
 
-// EscapingWriter escapes text as Text does, and writes it to another writer. Each call of Write must contain whole characters.
+// EscapingWriter escapes text as Escape does, and writes it to another writer. Each call of Write must contain whole characters.
 // Several goroutines can use it.
 type EscapingWriter struct {
 	mu sync.Mutex

@@ -1,4 +1,4 @@
-// Package wording writes what the commands and the dashboard both tell a person: lists of nodes, command
+// Package wording formats text for people, alike for the commands, the dashboard and the log: lists of nodes, command
 // lines, durations, excerpts and diffs.
 package wording
 

@@ -5,6 +5,7 @@ package api
 // SudoHeader has the user behind sudo. It only counts on the socket, where the kernel says who sends it.
 const SudoHeader = "Provision-Sudo-User"
 
+// JSONType is the media type of the API's requests and answers.
 const JSONType = "application/json"
 
 // Revision numbers the states of the API. Raise it when the client begins to depend on a new route or key, because it would

@@ -57,6 +57,7 @@ type VerifyRequest struct {
 	SkipHashCheck bool `json:"skipHashCheck,omitempty"`
 }
 
+// Check accepts every request, because no field is required.
 func (VerifyRequest) Check() error { return nil }
 
 // VerifiedSnapshot is a snapshot that was decrypted, and matches its checksum.

@@ -38,6 +38,7 @@ type LoginRequest struct {
 	Role string `json:"role"` // read or admin; required
 }
 
+// Check refuses a role other than read and admin.
 func (r LoginRequest) Check() error {
 	if r.Role != "read" && r.Role != "admin" {
 		return Invalid(errors.New("the role must be read or admin"), "")

@@ -1,4 +1,3 @@
-// Package api writes the request of a job as the command that makes it.
 package api
 
 import (

@@ -138,6 +138,7 @@ func someOf(nodes []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(nodes[:most], ", "), len(nodes)-most)
 }
 
+// StatusOfCode has the HTTP status with which the server sends each error.
 var StatusOfCode = map[Code]int{
 	CodeInvalid: http.StatusBadRequest, CodeUnauthorized: http.StatusUnauthorized, CodeForbidden: http.StatusForbidden,
 	CodeNotFound: http.StatusNotFound, CodeMethod: http.StatusMethodNotAllowed, CodeBusy: http.StatusConflict,

@@ -24,6 +24,7 @@ type StreamEnd struct {
 	Error *Error `json:"error,omitempty"`
 }
 
+// The reasons for which a stream of events ends.
 const (
 	EndComplete = "complete"
 	EndStopping = "stopping"

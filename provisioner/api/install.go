@@ -7,6 +7,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
+// Check refuses a request without a cluster, or with an unknown goal.
 func (r RunRequest) Check() error {
 	if r.Cluster == "" {
 		return errNoCluster()

@@ -111,4 +111,5 @@ var CauseHints = map[Cause]string{
 	CauseInternal:          "this is a bug: please report it with the log",
 }
 
+// BootPortHint is the remedy for a machine that sends nothing on the provisioning network.
 const BootPortHint = "check that a port of the node is in the provisioning network, untagged, with portfast, and that its BIOS has network boot enabled for this port"

@@ -15,9 +15,6 @@ type PlanEtcd struct {
 	DataLoss bool `json:"dataLoss,omitempty"`
 }
 
-// A power driver takes the place of the person in manual.go, as far as it safely can. It switches an outlet on, and cuts
-// one that has been shown to feed the node's machine (outlet_proof.go). Any other is left to a person.
-
 // PlanOutlet is the outlet of a node with a power driver. A plan runs no command, so it does not know the power state.
 type PlanOutlet struct {
 	// Name is the driver with its parameters.

@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
+// Check refuses a hold without a valid reason.
 func (r HoldRequest) Check() error {
 	reason := strings.TrimSpace(r.Reason)
 	if reason == "" {

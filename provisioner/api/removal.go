@@ -2,6 +2,7 @@ package api
 
 import "errors"
 
+// Check refuses a request without a cluster or a node.
 func (r RemovalRequest) Check() error {
 	if r.Cluster == "" || r.Node == "" {
 		return Invalid(errors.New("the request must name a cluster and a node"), "specify NODE and --cluster")

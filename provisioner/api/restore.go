@@ -25,6 +25,7 @@ type RestoreRequest struct {
 	Digest string `json:"digest,omitempty"`
 }
 
+// Check refuses a request without a cluster.
 func (r RestoreRequest) Check() error {
 	if r.Cluster == "" {
 		return errNoCluster()

@@ -51,6 +51,7 @@ func (p PendingRestores) StaleOf(cluster, node string) *StaleMachine {
 	return nil
 }
 
+// StaleMembers returns the members in Stale in the form that a cluster's record has.
 func (p PendingRestores) StaleMembers() (members []record.StaleMember) {
 	for _, m := range p.Stale {
 		members = append(members, m.member())

@@ -43,6 +43,7 @@ type AbandonRequest struct {
 	Job string `json:"job"` // required
 }
 
+// Check refuses a request without a job.
 func (r AbandonRequest) Check() error {
 	if r.Job == "" {
 		return Invalid(errors.New("the request names no job"), "send one of the open jobs of the cluster's resumption")

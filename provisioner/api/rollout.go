@@ -8,6 +8,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 )
 
+// Check refuses a request without a cluster.
 func (r UpgradeRequest) Check() error {
 	if r.Cluster == "" {
 		return errNoCluster()

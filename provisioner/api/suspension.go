@@ -66,4 +66,5 @@ type SuspendRequest struct {
 	Reason string `json:"reason,omitempty"`
 }
 
+// Check refuses an invalid reason.
 func (r SuspendRequest) Check() error { return checkReason(r.Reason) }

@@ -34,6 +34,7 @@ type WipeRequest struct {
 	Digest string `json:"digest,omitempty"`
 }
 
+// Check refuses a request without a cluster, a node or a disk.
 func (r WipeRequest) Check() error {
 	if r.Cluster == "" || r.Node == "" || len(r.Disks) == 0 {
 		return Invalid(errors.New("the request must name a cluster, a node and a disk"), "specify NODE, --cluster and --disk")

@@ -1,5 +1,5 @@
-// Package kubernetes uses the Kubernetes API of a cluster for upgrades. It cordons, drains and uncordons
-// nodes, and only removes its own cordons.
+// Package kubernetes is the client for the Kubernetes API of a cluster. It reads workloads, applies manifests, and
+// cordons, drains and uncordons nodes. It only removes its own cordons.
 package kubernetes
 
 import (

@@ -9,7 +9,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
-// Upgrader is a Cluster as package upgrade uses it.
+// Upgrader is a Cluster as package rollout uses it.
 type Upgrader struct {
 	Cluster *Cluster
 	// Options say how nodes are drained. The upgrade sets Timeout and Progress.

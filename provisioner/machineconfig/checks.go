@@ -12,6 +12,7 @@ import (
 // findings are at the place in the inventory that names the config, and contain none of its keys.
 func (c Config) Check(n inventory.Node) inventory.Findings { return c.Checked(n).findings }
 
+// Checked runs all checks of the config for a node. Unlike that of Check, its result has the causes of the errors.
 func (c Config) Checked(n inventory.Node) *checker {
 	k := &checker{Config: c, node: n}
 	k.version, k.versionKnown = ParseVersion(n.TalosVersion)

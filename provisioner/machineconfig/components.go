@@ -129,6 +129,7 @@ func hasVersion(image, version string) bool {
 	return tag == version || isBuild && !preRelease.MatchString(build)
 }
 
+// WithTag replaces the tag old of an image, which must have it, and keeps what follows the tag.
 func WithTag(image, old, version string) string {
 	i := strings.LastIndex(image, ":"+old)
 	return image[:i+1] + version + image[i+1+len(old):]

@@ -1,8 +1,8 @@
-// Package machineconfig prepares the machine configs of nodes. It reads or generates them, fills in
+// Package machineconfig renders and validates the machine configs of nodes. It reads or generates them, fills in
 // templates, applies patches, and reports errors before a machine is touched.
 //
-// A machine config contains the keys of a cluster. Only Data returns its text, only a Change has some of
-// its values, and no error of this package contains one (I9).
+// A machine config contains the keys of a cluster. Data and the documents made from it have its text, but no error of
+// this package contains one of its values (I9).
 package machineconfig
 
 import (
@@ -71,6 +71,7 @@ func (c Config) Install() Install { return c.Of().Facts.install }
 // cluster is "v1alpha1".
 func (c Config) Kinds() []string { return c.Of().Facts.kinds }
 
+// HasKind reports whether any document of the config is of this kind.
 func (c Config) HasKind(kind string) bool { return slices.Contains(c.Kinds(), kind) }
 
 // Of also works for the zero value.

@@ -126,6 +126,7 @@ func (d Document) Below(path string) (rest string, inside bool) {
 	return "", false
 }
 
+// CutKey returns what follows key in a dotted path. found is false unless the path is key or lies below it.
 func CutKey(path, key string) (rest string, found bool) {
 	if path == key {
 		return "", true

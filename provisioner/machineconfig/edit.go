@@ -18,6 +18,7 @@ type Edit struct {
 	Value  *yaml.Node // nil if the default is only removed
 }
 
+// ID identifies the document that the edit changes.
 func (e Edit) ID() DocumentID { return Document{Kind: e.Kind, Root: e.Document}.ID() }
 
 // Header are the keys that say which document a patch means.
@@ -47,6 +48,7 @@ func (t Tree) With(e Edit, value *yaml.Node) Tree {
 	return t
 }
 
+// Encode returns the documents as YAML. comment precedes them as it is.
 func (t Tree) Encode(comment string) ([]byte, error) {
 	text := bytes.NewBufferString(comment)
 	if len(t) == 0 {
@@ -71,6 +73,7 @@ var ofControlPlanes = append(MainKeys("cluster.etcd", "cluster.apiServer", "clus
 	"cluster.allowSchedulingOnControlPlanes", "cluster.allowSchedulingOnMasters", "machine.ca", "machine.controlPlane", "machine.pods", "machine.nodeTaints",
 	"machine.features.kubernetesTalosAPIAccess"), At("KubeNodeConfig", "taints"), At("KubeStaticPodConfig", ""))
 
+// IsForControlPlanes reports whether the edit sets something that a worker must not get.
 func (e Edit) IsForControlPlanes() bool {
 	isLabel := Within([]Place{At(MainKind, "machine.nodeLabels"), At("KubeNodeConfig", "labels")}, e.Place)
 	if Within(ofControlPlanes, e.Place) || isLabel && restrictedLabel(e.Last()) {

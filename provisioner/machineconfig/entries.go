@@ -38,6 +38,7 @@ func entriesOf(data []byte) iter.Seq[Entry] {
 	}
 }
 
+// WalkEntries yields node and all keys and values below it, and returns false once yield does. before is added to each line number.
 func WalkEntries(p Place, node *yaml.Node, before int, yield func(Entry) bool) bool {
 	if !yield(Entry{Place: p, Node: node, Line: before + node.Line}) {
 		return false

@@ -44,6 +44,7 @@ type Install struct {
 	bothForms    bool
 }
 
+// UnattendedKind is the kind of the document that takes the place of machine.install.
 const UnattendedKind = "UnattendedInstallConfig"
 
 // readers read values from each kind of document. New versions of Talos move parts of the v1alpha1

@@ -10,7 +10,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 )
 
-// The only errors of a Proposal. A commit can make any other one depend on a secret.
+// The only errors of a compare.Proposal. A commit can make any other one depend on a secret.
 var (
 	ErrProposedCommand   = errors.New("its machine config needs a command, and an unmerged commit runs none")
 	ErrProposedHostFile  = errors.New("its machine config needs a file outside the repository that the commit in use does not read")

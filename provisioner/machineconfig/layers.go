@@ -30,6 +30,7 @@ func (s *Secrets) InPlaceOf(derived []byte) ([]byte, error) {
 	return data, nil
 }
 
+// MatchedPath finds the device in a disk selector that names just one path or link.
 var MatchedPath = regexp.MustCompile(`^(?:disk\.dev_path == "(/dev/[^"]+)"|"(/dev/[^"]+)" in disk\.symlinks)$`)
 
 // LayersOf returns PatchFolders for a node.

@@ -44,7 +44,7 @@ type Link struct {
 	addresses   []netip.Addr
 	gateways    []netip.Addr // of its default routes
 	dhcp        bool
-	// vlan, mtu and the mode of a bond are as they are written, or "".
+	// vlan, Mtu and the mode of a bond are as they are written, or "".
 	vlan, Mtu, mode string
 }
 
@@ -196,6 +196,7 @@ func namedLinks(list *yaml.Node) []LinkRef {
 	return refs
 }
 
+// Items returns the entries of a YAML sequence, and nil for anything else.
 func Items(list *yaml.Node) []*yaml.Node {
 	if list == nil || list.Kind != yaml.SequenceNode {
 		return nil

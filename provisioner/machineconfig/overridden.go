@@ -60,6 +60,7 @@ func (c Config) overrides(n inventory.Node, parts []Part, documents []Document) 
 	return append(found, l.overriddenFields()...), read
 }
 
+// Layering reads what each patch among the parts says. documents are the result of their merge.
 func (c Config) Layering(n inventory.Node, parts []Part, documents []Document) Layering {
 	l := newLayering(parts)
 	l.config, l.node, l.result = c, n, sync.OnceValue(func() *statements { return newStatements().addDocuments(documents...) })
@@ -85,7 +86,8 @@ type Winner struct {
 }
 
 const (
-	overridesIt        = "overrides it"
+	overridesIt = "overrides it"
+	// DeletesIt is the How of a Winner that removes the value.
 	DeletesIt          = "deletes it"
 	replacesItsSection = "replaces its section"
 )

@@ -30,7 +30,9 @@ func inLinks(key string) []Place {
 }
 
 var (
+	// NameserverPlaces are where a config names its DNS servers, in either form.
 	NameserverPlaces = append(MainKeys("machine.network.nameservers"), At("ResolverConfig", "nameservers.address"))
+	// TimeServerPlaces are where a config names its NTP servers, in either form.
 	TimeServerPlaces = append(MainKeys("machine.time.servers"), At("TimeSyncConfig", "ntp.servers"))
 	configFields     = []configField{
 		{"clusterEndpoint", func(n inventory.Node) string { return n.ClusterEndpoint }, EndpointPlaces, false},

@@ -170,6 +170,7 @@ func (all *statements) has(s Statement, value string) bool {
 	return slices.ContainsFunc(all.byKey[s.key()], func(other Statement) bool { return other.value == value && other.sharesItem(s) })
 }
 
+// ScalarKey returns a map key for a path in a document.
 func ScalarKey(id DocumentID, path ...string) string {
 	return strings.Join(append([]string{id.Kind, id.Name}, path...), "\x00")
 }

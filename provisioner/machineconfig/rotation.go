@@ -88,10 +88,12 @@ func (t Tree) appendItems(id DocumentID, path []string, item func(string) *yaml.
 	t.Set(id, path, list)
 }
 
+// ListOf returns a YAML sequence that shares the items.
 func ListOf(items ...*yaml.Node) *yaml.Node {
 	return &yaml.Node{Kind: yaml.SequenceNode, Content: items}
 }
 
+// MappingOf returns a YAML mapping with one key.
 func MappingOf(key string, value *yaml.Node) *yaml.Node {
 	return &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{TextNode(key), value}}
 }

@@ -21,6 +21,7 @@ func EffectiveSide(c Config, documents []input.Document, hw effective.Hardware) 
 	return s, err
 }
 
+// Parsed returns the documents in the form of package input, without parsing them again.
 func (t Tree) Parsed() []input.Document {
 	documents := make([]input.Document, 0, len(t))
 	for _, d := range t {

@@ -60,6 +60,7 @@ func addDerivedValues(values map[string]any, n inventory.Node) {
 	}
 }
 
+// Labels returns the labels of a node, and never nil.
 func Labels(n inventory.Node) map[string]string {
 	if n.Labels == nil {
 		return map[string]string{}

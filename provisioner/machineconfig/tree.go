@@ -17,6 +17,7 @@ type Tree []Document
 // DocumentID tells the documents of a config apart.
 type DocumentID struct{ Kind, Name string }
 
+// ID returns the kind and the name, by which Talos merges documents. The v1alpha1 document has no name.
 func (d Document) ID() DocumentID {
 	if d.Kind == MainKind {
 		return DocumentID{Kind: MainKind}
@@ -24,6 +25,7 @@ func (d Document) ID() DocumentID {
 	return DocumentID{d.Kind, Scalar(d.Root, "name")}
 }
 
+// Index returns the position of a document, or -1.
 func (t Tree) Index(id DocumentID) int {
 	return slices.IndexFunc(t, func(d Document) bool { return d.ID() == id })
 }
@@ -64,6 +66,7 @@ func (t Tree) Set(id DocumentID, path []string, value *yaml.Node) {
 	t[i].Content = nil
 }
 
+// SetValue sets a key, and creates the mappings on its path. A nil value deletes the key, and the mappings that become empty.
 func SetValue(mapping *yaml.Node, path []string, value *yaml.Node) {
 	if len(path) > 1 {
 		child := Find(mapping, path[0])
@@ -88,6 +91,7 @@ func SetValue(mapping *yaml.Node, path []string, value *yaml.Node) {
 	}
 }
 
+// TextNode returns a YAML scalar that stays a string, even if it looks like a number.
 func TextNode(text string) *yaml.Node {
 	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: text}
 }
@@ -148,6 +152,7 @@ type Place struct {
 	Path []string
 }
 
+// At returns the place of a dotted path in the documents of a kind.
 func At(kind, path string) Place {
 	return Place{kind, strings.FieldsFunc(path, func(r rune) bool { return r == '.' })}
 }

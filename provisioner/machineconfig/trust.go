@@ -26,11 +26,13 @@ func (c Config) Holdings() (rotation.Holdings, error) {
 	return s.Holdings(), err
 }
 
+// EffectiveSettings returns the config with the settings that it results in, including Talos' defaults.
 func (c Config) EffectiveSettings() (Side, error) {
 	documents, _ := DocumentsOf(c.Data()) // Parse has read it
 	return EffectiveSide(c, Tree(documents).Parsed(), c.Of().Facts.Hardware)
 }
 
+// Holdings returns what the config issues with and accepts, for each secret that can be rotated.
 func (s Side) Holdings() rotation.Holdings {
 	all := rotation.Holdings{}
 	for name := range TrustPlaces {
@@ -39,6 +41,7 @@ func (s Side) Holdings() rotation.Holdings {
 	return all
 }
 
+// TextAt returns the first value of a key without the space around it, or "".
 func (s Side) TextAt(key string) string {
 	if key == "" {
 		return ""
@@ -46,6 +49,7 @@ func (s Side) TextAt(key string) string {
 	return strings.TrimSpace(Scalar(s.First(key)))
 }
 
+// Held returns what the config issues with and accepts for one secret, as IDs.
 func (s Side) Held(name string) (h rotation.Held) {
 	if name == rotation.EncryptionKey {
 		h.Accepted, _ = s.EncryptionKeys()

@@ -45,7 +45,7 @@ type wholePlace struct {
 const (
 	// Shorter values than these are in unrelated ones by chance.
 	shortestText, shortestPhrase = 4, 6
-	// A word may be a secret from this length if it has a digit, and from twice of it otherwise.
+	// ShortestWord is the length from which a word with a digit may be a secret. Other words need twice of it.
 	ShortestWord = 8
 	// The limits of an index hold for a text whose aliases contain themselves or multiply.
 	maxIndexSteps, maxIndexDepth = 1 << 20, 200
@@ -54,10 +54,13 @@ const (
 // Grammar are keys whose values are words of Talos. Secret sources have them in common with all others.
 var Grammar = []string{"apiVersion", "kind", "version", "$patch", "op", "permissions"}
 
+// Joined returns the place as a map key.
 func (p Place) Joined() string { return p.Kind + "\x00" + strings.Join(p.Path, "\x00") }
 
+// Below returns the place of a key in the mapping at p.
 func (p Place) Below(key string) Place { return Place{p.Kind, append(slices.Clip(p.Path), key)} }
 
+// Last returns the innermost key, or "" for a whole document.
 func (p Place) Last() string {
 	if len(p.Path) == 0 {
 		return ""
@@ -197,6 +200,7 @@ func (x *Index) addText(text string) {
 	}
 }
 
+// EndsWord reports whether r separates the words of a value, as in a URL or a command line.
 func EndsWord(r rune) bool {
 	return unicode.IsSpace(r) || strings.ContainsRune(`"'=:,;@/?&()[]{}<>`, r)
 }

@@ -21,7 +21,7 @@ type Screen struct {
 	plain []*Index
 }
 
-// reading is a document as the library understands it. root is nil if it does not, and then it cannot tell what is secret.
+// reading is a document as the library understands it. Root is nil if it does not, and then it cannot tell what is secret.
 type reading struct {
 	Root     *yaml.Node
 	all      *Index
@@ -30,6 +30,7 @@ type reading struct {
 
 var readings = memo.Table[reading]{Keep: 5 * time.Minute, Size: 256}
 
+// Reading returns the document as Talos' library understands it. The result is cached, and must not be changed.
 func (d Document) Reading() reading {
 	r, _ := readings.Get(memo.KeyOf(d.Content), func() (reading, error) { return readDocument(d), nil })
 	return r
@@ -56,6 +57,7 @@ func readDocument(d Document) reading {
 	return r
 }
 
+// NewScreen collects the secrets in the documents and in the sources of the wanted config, so that output can hide them.
 func NewScreen(wanted Config, documents Tree) Screen {
 	var s Screen
 	for _, d := range documents {
@@ -90,6 +92,7 @@ func (s Screen) IsSecret(p Place, value string) bool {
 	return !slices.Contains(Grammar, p.Last()) && s.anySecret(func(x *Index) bool { return x.partial || x.leaves[l] || x.texts[strings.TrimSpace(value)] })
 }
 
+// RepeatsSecret reports whether text quotes a known secret, or has a URL with a login.
 func (s Screen) RepeatsSecret(text string) bool {
 	return effective.LoginInURL.MatchString(text) || s.anySecret(func(x *Index) bool { return x.QuotedIn(text) })
 }
@@ -135,10 +138,12 @@ var payloads = []string{
 }
 
 var (
+	// Quantity matches a boolean, a small number, a duration or a size.
 	Quantity  = regexp.MustCompile(`^(true|false|(\d{1,5}(\.\d{1,2})?(ms|[smh%]|[kKMGT]i?B?)){1,3}|-?\d{1,5})$`)
 	shortText = regexp.MustCompile(`^[\w .:,/+-]{0,63}$`)
 )
 
+// IsPayload reports whether p is in content that Talos only passes on, such as a file or the environment.
 func IsPayload(p Place) bool {
 	return slices.ContainsFunc(payloads, func(name string) bool { return name == p.Kind || slices.Contains(p.Path, name) })
 }
@@ -166,19 +171,21 @@ func isInternalAddress(text string) bool {
 }
 
 // A diff hides what is not known to be public. A patch is only worth keeping if it can be read, so this file makes
-// exceptions to suspect for what cannot be a credential, and adds what has the form of one.
+// exceptions to Suspect for what cannot be a credential, and adds what has the form of one.
 
 // Suspect finds a secret by the name of its key, by a word in a text, or as the login or query of a URL.
 var Suspect = regexp.MustCompile(`(?i)secret|token|passw|passphrase|credential|bearer|wireguard|keys?("|=)|"env"|-----BEGIN|://[^"\s]*[@?]`)
 
+// Passes reports whether any of the keys is on the path of p.
 func (p Place) Passes(keys []string) bool {
 	return slices.ContainsFunc(p.Path, func(key string) bool { return slices.Contains(keys, key) })
 }
 
 const (
-	// HiddenValue takes the place of a value that may be secret, and elision that of lines that are the same.
+	// HiddenValue takes the place of a value that may be secret, and Elision that of lines that are the same.
 	HiddenValue, Elision = "(hidden)", "…"
 	// ContextLines is how many equal lines stand before and after a difference.
 	ContextLines = 2
-	Indentation  = "  "
+	// Indentation is one level of the YAML that is written or shown.
+	Indentation = "  "
 )

@@ -28,6 +28,7 @@ func indexKinds() map[string]int {
 // Version is major, minor and patch.
 type Version [3]int
 
+// ParseVersion reads a version such as v1.14.0, and keeps only its three numbers.
 func ParseVersion(s string) (Version, bool) {
 	number, valid := release.Parse(s)
 	return Version{number.Major, number.Minor, number.Patch}, valid

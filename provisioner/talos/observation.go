@@ -1,4 +1,4 @@
-// Package talos uses the Talos API on port 50000 of Talos 1.9 to 1.14.
+// Package talos is the client for the Talos API on port 50000 of Talos 1.9 to 1.14.
 //
 // A Prober needs no certificate. It reports what is at an address: nothing, a machine in
 // maintenance mode, or a configured node. In maintenance mode, it also reports the version, the

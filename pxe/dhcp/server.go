@@ -1,5 +1,5 @@
 // Package dhcp is the DHCP server for machines that boot. It leases addresses and tells firmware
-// and iPXE what to load. The decision about a packet does no I/O (Request, Decision). Server adds
+// and iPXE what to load. The decision about a packet does no I/O (Request, decision). Server adds
 // the sockets and the lease file.
 package dhcp
 

@@ -1,4 +1,5 @@
-// Package ipxe fetches pinned iPXE binaries. The program cannot contain them, because iPXE is GPL.
+// Package ipxe names the iPXE binaries that machines boot, and fetches them at a pinned version. The program cannot
+// contain them, because iPXE is GPL.
 package ipxe
 
 import (

@@ -1,3 +1,4 @@
+// Package configtest has the inventories, patches and assertions that the tests of machine configs share.
 package configtest
 
 import (
@@ -42,8 +43,10 @@ func (s Site) Follow(t *testing.T, file string) (written string) {
 	return text
 }
 
+// WithDataFile is the part of a node's file that names the patches in the folder p, and a data file among them.
 const WithDataFile = "configPatches: [../../p/]\ndataFiles: [../../p/private.data]\n"
 
+// InKind returns a config document of a kind, without a separator before it.
 func InKind(kind, rest string) string { return "apiVersion: v1alpha1\nkind: " + kind + "\n" + rest }
 
 // Patched returns a generated config with a patch, and with more keys in the inventory.
@@ -57,6 +60,7 @@ func Patched(t *testing.T, contract, patch, keys string) machineconfig.Config {
 	return c
 }
 
+// Compare returns the drift between two configs, and ends the test if they cannot be compared.
 func Compare(t *testing.T, running, wanted machineconfig.Config) compare.Drift {
 	t.Helper()
 	d, err := compare.Configs(running, wanted)
@@ -66,6 +70,7 @@ func Compare(t *testing.T, running, wanted machineconfig.Config) compare.Drift {
 	return d
 }
 
+// KeysOf describes the keys that differ, on one line.
 func KeysOf(d compare.Drift) string { return strings.Join(compare.Describe(d.Keys), "; ") }
 
 // Generating returns a site with the control plane n1, whose config is generated. more are further files, and
@@ -87,10 +92,12 @@ func Generating(t testing.TB, talos, contract string, more map[string]string) Si
 	return NewSite(t, files)
 }
 
+// Sysctl returns a patch that sets one kernel parameter.
 func Sysctl(name, value string) string {
 	return fmt.Sprintf("machine: {sysctls: {%s: %q}}\n", name, value)
 }
 
+// Vanilla is the ID of the Image Factory's schematic without customizations.
 const Vanilla = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
 
 // authority and stranger are certificates for tests that do not parse them.
@@ -120,6 +127,7 @@ func NewSite(t testing.TB, files map[string]string) Site {
 	return Site{dir, machineconfig.Source{Inventory: filepath.Join(dir, "nodes")}}
 }
 
+// Write creates a file and its folders, or ends the test.
 func Write(t testing.TB, file, text string) {
 	t.Helper()
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
@@ -194,6 +202,7 @@ var Bundle = sync.OnceValues(func() (string, error) {
 	return string(text), err
 })
 
+// Contains fails the test for each wanted string that text lacks.
 func Contains(t *testing.T, text string, wanted ...string) {
 	t.Helper()
 	for _, want := range wanted {
@@ -203,6 +212,7 @@ func Contains(t *testing.T, text string, wanted ...string) {
 	}
 }
 
+// Having counts the findings of a rule and a severity whose message contains text.
 func Having(findings inventory.Findings, rule inventory.Rule, severity inventory.Severity, text string) (count int) {
 	for _, f := range findings {
 		if f.Rule == rule && f.Severity == severity && strings.Contains(f.Message, text) {
@@ -255,6 +265,7 @@ func (s Site) Loaded(t *testing.T) (providers []config.Provider) {
 // Small is the smallest config that Talos accepts.
 var Small = Whole("type: worker, token: hunter2, install: {disk: /dev/sda}")
 
+// Doc returns a config document of a kind with a separator before it, so that it can follow another.
 func Doc(kind, body string) string {
 	return "---\napiVersion: v1alpha1\nkind: " + kind + "\n" + body + "\n"
 }
@@ -276,6 +287,7 @@ func (s Site) Read(t *testing.T) machineconfig.Config {
 	return c
 }
 
+// FileWith returns an entry of machine.files that creates a file.
 func FileWith(path, content string) string {
 	return fmt.Sprintf("{path: %s, op: create, permissions: 420, content: %q}", path, content)
 }

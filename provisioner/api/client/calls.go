@@ -193,7 +193,7 @@ func (c *Client) AbandonUpgrade(ctx context.Context, cluster string) (api.Upgrad
 	return post[api.UpgradeInfo](ctx, c, callTimeout, "/upgrades/"+url.PathEscape(cluster)+"/abandon", nil)
 }
 
-// AbandonKind calls Controller.AbandonKind.
+// AbandonKind calls api.Controller.AbandonKind.
 func (c *Client) AbandonKind(ctx context.Context, cluster, kind string) (api.UpgradeInfo, error) {
 	return post[api.UpgradeInfo](ctx, c, callTimeout, "/upgrades/"+url.PathEscape(cluster)+"/abandon?kind="+url.QueryEscape(kind), nil)
 }
@@ -287,7 +287,7 @@ func (c *Client) Outlets(ctx context.Context) ([]store.Outlet, error) {
 	return get[[]store.Outlet](ctx, c, "/outlets", nil)
 }
 
-// Statuses calls Controller.Statuses.
+// Statuses calls api.Controller.Statuses.
 func (c *Client) Statuses(ctx context.Context, cluster string) ([]api.NodeStatus, error) {
 	return get[[]api.NodeStatus](ctx, c, "/statuses", ofCluster(cluster))
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/pending"
 )
 
-// ClusterHealths calls Controller.ClusterHealths.
+// ClusterHealths calls api.Controller.ClusterHealths.
 func (c *Client) ClusterHealths(ctx context.Context, cluster string) ([]api.ClusterHealth, error) {
 	return get[[]api.ClusterHealth](ctx, c, "/cluster-health", ofCluster(cluster))
 }
@@ -21,7 +21,7 @@ func (c *Client) PlanCommit(ctx context.Context, cluster, commit string) (plan a
 	return plan, err
 }
 
-// Compare calls Controller.Compare.
+// Compare calls api.Controller.Compare.
 func (c *Client) Compare(ctx context.Context, cluster string) (api.Comparison, error) {
 	return post[api.Comparison](ctx, c, planTimeout, "/comparisons/"+url.PathEscape(cluster), nil)
 }
@@ -31,12 +31,12 @@ func (c *Client) Comparisons(ctx context.Context) ([]api.Comparison, error) {
 	return get[[]api.Comparison](ctx, c, "/comparisons", nil)
 }
 
-// PendingKeys calls Controller.PendingKeys.
+// PendingKeys calls api.Controller.PendingKeys.
 func (c *Client) PendingKeys(ctx context.Context) (pending.Book, error) {
 	return get[pending.Book](ctx, c, "/pending-keys", nil)
 }
 
-// Conditions calls Controller.Conditions.
+// Conditions calls api.Controller.Conditions.
 func (c *Client) Conditions(ctx context.Context, cluster string) ([]api.Condition, error) {
 	return get[[]api.Condition](ctx, c, "/conditions", ofCluster(cluster))
 }
@@ -46,17 +46,17 @@ func (c *Client) Diagnose(ctx context.Context, cluster string) (api.Condition, e
 	return post[api.Condition](ctx, c, planTimeout, "/diagnoses/"+url.PathEscape(cluster), nil)
 }
 
-// Suspensions calls Controller.Suspensions.
+// Suspensions calls api.Controller.Suspensions.
 func (c *Client) Suspensions(ctx context.Context) ([]api.Suspension, error) {
 	return get[[]api.Suspension](ctx, c, "/suspensions", nil)
 }
 
-// Suspend calls Controller.Suspend.
+// Suspend calls api.Controller.Suspend.
 func (c *Client) Suspend(ctx context.Context, cluster, reason string) (api.Suspension, error) {
 	return post[api.Suspension](ctx, c, callTimeout, "/clusters/"+url.PathEscape(cluster)+"/suspend", api.SuspendRequest{reason})
 }
 
-// Resume calls Controller.Resume.
+// Resume calls api.Controller.Resume.
 func (c *Client) Resume(ctx context.Context, cluster string) ([]api.Suspension, error) {
 	return post[[]api.Suspension](ctx, c, callTimeout, "/clusters/"+url.PathEscape(cluster)+"/resume", nil)
 }

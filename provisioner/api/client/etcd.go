@@ -12,27 +12,27 @@ func snapshotsPath(cluster string) string {
 	return "/clusters/" + url.PathEscape(cluster) + "/snapshots"
 }
 
-// BackupStatuses calls Controller.BackupStatuses.
+// BackupStatuses calls api.Controller.BackupStatuses.
 func (c *Client) BackupStatuses(ctx context.Context) ([]api.BackupStatus, error) {
 	return get[[]api.BackupStatus](ctx, c, "/etcd-backups", nil)
 }
 
-// Snapshots calls Controller.Snapshots.
+// Snapshots calls api.Controller.Snapshots.
 func (c *Client) Snapshots(ctx context.Context, cluster string) ([]api.Snapshot, error) {
 	return get[[]api.Snapshot](ctx, c, snapshotsPath(cluster), nil)
 }
 
-// TakeSnapshot calls Controller.TakeSnapshot.
+// TakeSnapshot calls api.Controller.TakeSnapshot.
 func (c *Client) TakeSnapshot(ctx context.Context, cluster string) (api.TakenSnapshot, error) {
 	return post[api.TakenSnapshot](ctx, c, planTimeout, snapshotsPath(cluster), nil)
 }
 
-// TakeSnapshotWithoutQuorum calls Controller.TakeSnapshotWithoutQuorum.
+// TakeSnapshotWithoutQuorum calls api.Controller.TakeSnapshotWithoutQuorum.
 func (c *Client) TakeSnapshotWithoutQuorum(ctx context.Context, cluster string) (api.TakenSnapshot, error) {
 	return post[api.TakenSnapshot](ctx, c, planTimeout, snapshotsPath(cluster)+"/without-quorum", nil)
 }
 
-// VerifySnapshot calls Controller.VerifySnapshot.
+// VerifySnapshot calls api.Controller.VerifySnapshot.
 func (c *Client) VerifySnapshot(ctx context.Context, cluster string, r api.VerifyRequest) (api.VerifiedSnapshot, error) {
 	return post[api.VerifiedSnapshot](ctx, c, planTimeout, snapshotsPath(cluster)+"/verify", r)
 }
@@ -40,22 +40,22 @@ func (c *Client) VerifySnapshot(ctx context.Context, cluster string, r api.Verif
 // restorePlanTimeout allows for the download of a large snapshot.
 const restorePlanTimeout = 30 * time.Minute
 
-// PlanRestore calls Controller.PlanRestore.
+// PlanRestore calls api.Controller.PlanRestore.
 func (c *Client) PlanRestore(ctx context.Context, r api.RestoreRequest) (api.RestorePlan, error) {
 	return post[api.RestorePlan](ctx, c, restorePlanTimeout, "/restores/plans", r)
 }
 
-// StartRestore calls Controller.StartRestore.
+// StartRestore calls api.Controller.StartRestore.
 func (c *Client) StartRestore(ctx context.Context, r api.RestoreRequest) (api.RestoreInfo, error) {
 	return post[api.RestoreInfo](ctx, c, restorePlanTimeout, "/restores", r)
 }
 
-// Restores calls Controller.Restores.
+// Restores calls api.Controller.Restores.
 func (c *Client) Restores(ctx context.Context) ([]api.RestoreInfo, error) {
 	return get[[]api.RestoreInfo](ctx, c, "/restores", nil)
 }
 
-// AbandonRestore calls Controller.AbandonRestore.
+// AbandonRestore calls api.Controller.AbandonRestore.
 func (c *Client) AbandonRestore(ctx context.Context, cluster string) (api.RestoreInfo, error) {
 	return post[api.RestoreInfo](ctx, c, planTimeout, "/restores/"+url.PathEscape(cluster)+"/abandon", nil)
 }

@@ -16,7 +16,7 @@ import (
 
 // StreamEvents visits events in order, each once. Without Follow, it returns after the newest event.
 // If the connection breaks, for example because the daemon restarts, it reconnects and continues
-// until ctx ends. But if the first connection fails, it returns ErrUnreachable at once. It also
+// until ctx ends. But if the first connection fails, it returns api.ErrUnreachable at once. It also
 // returns the first error of visit.
 func (c *Client) StreamEvents(ctx context.Context, o api.StreamOptions, visit func(api.Event) error) error {
 	s := &stream{client: c, options: o, last: o.After, visit: visit}

@@ -14,7 +14,7 @@ import (
 // owners names the owner of each address in the inventory. No other machine may get these addresses.
 func owners(nodes []inventory.Node) map[netip.Addr]string { return OwnersWith(nodes, nil) }
 
-// OwnersWith is Owners with the addresses of other sources. It leaves out API endpoints, because one may be the lease of a
+// OwnersWith is owners with the addresses of other sources. It leaves out API endpoints, because one may be the lease of a
 // control plane or a load balancer, which must be able to renew it.
 func OwnersWith(nodes []inventory.Node, others []inventory.AddressUse) map[netip.Addr]string {
 	used, owners := inventory.UsedAddresses(nodes, others...), map[netip.Addr]string{}

@@ -1,6 +1,6 @@
-// Package install is the installer. It plans what a run would do to each node. It then takes
-// every node from state to state until the Talos at its address is up and is proven to run on the
-// right machine.
+// Package install installs Talos on the machines of an inventory. It plans what a run would do to each node.
+// It then takes every node from state to state until the Talos at its address is up and is proven to run
+// on the right machine.
 //
 // The planner (plan.go) observes every node and decides about it (judge.go). Run (run.go) stores these
 // decisions (addnodes.go), and starts a pipeline for each node. pipeline.go has its phases, and

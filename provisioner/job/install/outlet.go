@@ -16,6 +16,9 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
+// A power driver takes the place of the person in manual.go, as far as it safely can. It switches an outlet on, and cuts
+// one that has been shown to feed the node's machine (outlet_proof.go). Any other is left to a person.
+
 // switched is the outlet of a node in a run. Only the node's goroutine uses it.
 type switched struct {
 	*power.Outlet // nil without a power driver

@@ -264,7 +264,7 @@ func (a worldAdmin) Effects(ctx context.Context, host string) (talos.Effects, er
 	return read(ctx, a, host, func(*machine, *cluster) talos.Effects { return talos.Effects{} })
 }
 
-// The probes of a rollout always pass here. The model of package upgrade has nodes that fail them.
+// The probes of a rollout always pass here. The model of package rollout has nodes that fail them.
 
 func (worldAdmin) ProbeResolver(context.Context, string, time.Duration) error { return nil }
 func (worldAdmin) SandboxImage(context.Context, string) (string, error)       { return "pause", nil }

@@ -1,5 +1,5 @@
-// Package live is the handle on a running cluster: its members, the machines behind them, its Talos and Kubernetes APIs, its
-// claim in the state, and its events. Every job that works on a running cluster gets one, and so does a backup.
+// Package live gives a job access to a running cluster: its members, the machines behind them, its Talos and Kubernetes
+// APIs, its claim in the state, and its events. Every job that works on a running cluster uses it, and so does a backup.
 package live
 
 import (
@@ -91,7 +91,7 @@ type Refused string
 func (r Refused) Error() string { return string(r) }
 
 // Claim claims every node of the cluster in the state. This excludes the other jobs of this process, and the controllers that
-// share the state. The error wraps upgrade.ErrLocked if one of them has a node.
+// share the state. The error wraps workloads.ErrLocked if one of them has a node.
 func (c *Cluster) Claim(ctx context.Context, what string) (release func(context.Context) error, err error) {
 	if _, err := c.Registry().Sync(c.Name); err != nil {
 		return nil, err

@@ -24,7 +24,7 @@ type kind struct {
 	software rollout.Software
 	runner   func(w *world, o rollout.Options) (*rollout.Runner, error)
 	done     func(b *box) bool
-	// removes is the node of a removal or a wipe, which package cluster carries out in place of runner.
+	// removes is the node of a removal or a wipe, which package remove carries out in place of runner.
 	removes string
 	// resets means that this removal is to maintenance mode, or that this wipe needs a reset.
 	resets bool

@@ -1,5 +1,6 @@
-// Package rollout changes the running nodes of a cluster, without losing the quorum of etcd. One loop, in rollout.go, owns
-// every guard. A Change says what is done: an upgrade of Talos, a reboot, or a kind of another package.
+// Package rollout rolls a change out to the running nodes of a cluster, without losing the quorum of etcd. One loop, in
+// rollout.go, owns every guard. A Change says what is done: an upgrade of Talos, a new machine config, a reboot, a
+// defragmentation of etcd, or a kind of another package.
 //
 // A plan contains the order of the nodes and every reason against an upgrade. Before and after each node, a gate waits
 // until the cluster is healthy. In between, the node goes through the states in state.go. What the node then reports
@@ -64,7 +65,7 @@ type Runner struct {
 	run   Run
 	runMu sync.Mutex // guards run while tasks are running
 
-	pulled map[string]bool // "host image" for each image that PullAhead has pulled
+	pulled map[string]bool // "host image" for each image that pullAhead has pulled
 	skips  sync.Map        // what was skipped or left out, and whether an event has said so
 
 	mu          sync.Mutex

@@ -21,7 +21,7 @@ var (
 // ProbeFullName is the name of the probe that looks up a Service with the cluster's domain.
 const ProbeFullName = "resolve a Service by its full name"
 
-// ProbePathErrors has the failures of a pod that has started, by the Name of a Path or by ProbeFullName.
+// ProbePathErrors has the failures of a pod that has started, by the Name of a ProbePath or by ProbeFullName.
 type ProbePathErrors map[string]error
 
 func (ProbePathErrors) Error() string { return "the probe pod has not reached all of its targets" }

@@ -1,5 +1,6 @@
-// Package workloads lets rollouts and reinstallations wait until the applications of a node are as available as before its
-// change (I27). Package kubernetes counts the pods.
+// Package workloads describes the Nodes, pods and volumes of a cluster as jobs see them, without a Kubernetes client.
+// Rollouts and reinstallations use it to wait until the applications of a node are as available as before its change (I27).
+// Package kubernetes reads the objects, and counts the pods.
 package workloads
 
 import (

@@ -1,5 +1,7 @@
-// Package compare compares the machine config that a node runs with the one that the inventory gives it.
-// The plan, the rollout, `config diff` and the health of a cluster all use it.
+// Package compare finds the drift between two machine configs, and what applying each difference does to a node.
+// The plan, the rollout, `config diff` and the health of a cluster all use it to compare a node with the inventory.
+//
+// Only a Change has values of a config, and no error of this package contains one (I9).
 package compare
 
 import (

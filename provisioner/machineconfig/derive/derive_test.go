@@ -198,7 +198,7 @@ func TestDerivedFilesGenerateTheRunningConfigs(t *testing.T) {
 				if r.Node.VersionContract != c.contract {
 					t.Errorf("%s has the contract %s, want %s", r.Node.Name, r.Node.VersionContract, c.contract)
 				}
-				// The library compares here, so that a fault of Compare cannot hide one of Derive.
+				// The library compares here, so that a fault of compare.Configs cannot hide one of this package.
 				got := regenerated(t, d, r.Node)
 				before, errBefore := configloader.NewFromBytes([]byte(strings.Replace(string(running[i].Config.Data()), running[i].Config.Install().Image, machineconfig.InstallerImage("v1.14.1", "", false), 1)))
 				after, errAfter := configloader.NewFromBytes(got.Data())

@@ -124,7 +124,7 @@ var replacedWhole = append(machineconfig.MainKeys("cluster.apiServer.auditPolicy
 	machineconfig.At("EtcdCAConfig", "issuingCA"), machineconfig.At("KubeAuditPolicyConfig", "configuration"),
 	machineconfig.At("KubeAuthenticationConfig", "configuration"))
 
-// WithoutVersions gives the images of a running config the names that the inventory generates. An image
+// withoutVersions gives the images of a running config the names that the inventory generates. An image
 // of another registry keeps its name, with a template for its version.
 func withoutVersions(t machineconfig.Tree, generated machineconfig.Tree, kubernetes string) {
 	take := func(p machineconfig.Place) {

@@ -136,11 +136,14 @@ var reasons = map[Code]reason{
 	CodeManifestsSkipped: {ScopeNote, advice.Format("apply them later with %s, on all control planes", advice.ConfigApply.OnCluster("--manifests", "apply"))},
 }
 
+// RepeatHint ends a remedy after which the refused command can run again.
 const RepeatHint = "repeat the command"
 
 var (
+	// DiscardHint makes the boot entry that a node runs its default again.
 	DiscardHint = verdict.DiscardHint
-	BootHint    = advice.Format("drain it, and boot what is on its disk with %s", advice.TalosctlDirect("reboot"))
+	// BootHint is the remedy for a node that has to boot the Talos on its disk.
+	BootHint = advice.Format("drain it, and boot what is on its disk with %s", advice.TalosctlDirect("reboot"))
 )
 
 // ResumeHint is the one command that continues every kind of rollout.

@@ -16,7 +16,7 @@ type ReinstallSource func(context.Context, ReinstallQuery) (Reinstall, error)
 // ReinstallQuery says who asks.
 type ReinstallQuery struct {
 	Cluster, Run string
-	// Reload reads the inventory again. A daemon does not need that, because it has a Source for each generation.
+	// Reload reads the inventory again. A daemon does not need that, because it has a ReinstallSource for each generation.
 	Reload bool
 }
 

@@ -24,6 +24,7 @@ type Timeouts struct {
 	Stable int
 }
 
+// OrDefaults returns the timeouts with a default in place of each zero.
 func (t Timeouts) OrDefaults() Timeouts {
 	t.Gate = cmp.Or(t.Gate, 10*time.Minute)
 	t.Pull = cmp.Or(t.Pull, 15*time.Minute)

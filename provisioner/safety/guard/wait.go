@@ -1,5 +1,6 @@
-// Package guard has the steps that protect a working node before it is taken down: the wait for checks, the hooks, and the
-// drain. Rollouts and reinstallations both use them (I17), and each keeps its own record of how far a node is.
+// Package guard protects a working node before it is taken down: it waits for checks, runs hooks, drains the node, and
+// moves its virtual IP. Rollouts and reinstallations both use these steps (I17), and each keeps its own record of how far
+// a node is.
 package guard
 
 import (

@@ -1,5 +1,5 @@
-// Package clusters finds the record of a cluster of the inventory. A directory is only a name, and what is known about a cluster
-// follows its ID (I22).
+// Package clusters finds and updates the record of a cluster of the inventory, including its unfinished restore. A directory
+// is only a name, and what is known about a cluster follows its ID (I22).
 package clusters
 
 import (

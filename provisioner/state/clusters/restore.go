@@ -51,7 +51,7 @@ func EndRestore(registry Registry, cluster string) error {
 	return err
 }
 
-// DiscardRestore is End for a restore that has changed nothing.
+// DiscardRestore is EndRestore for a restore that has changed nothing.
 func DiscardRestore(registry Registry, cluster string) error {
 	_, err := registry.Update(cluster, (*record.Cluster).DiscardRestore)
 	return err
@@ -67,7 +67,7 @@ func (r Restore) Emptied() (names []string) {
 	return names
 }
 
-// ErrRestoreUnfinished is wrapped by the error of Refuse.
+// ErrRestoreUnfinished is wrapped by the error of RefuseDuringRestore.
 var ErrRestoreUnfinished = errors.New("an etcd restore is unfinished")
 
 // RefuseDuringRestore returns an error if a restore of the cluster is unfinished, or if that cannot be read (I14).

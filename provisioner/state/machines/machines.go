@@ -1,5 +1,5 @@
-// Package machines finds the known machine behind a node of the inventory. A node is only a name,
-// and the protection of a machine follows the machine (I11).
+// Package machines tracks the known machine behind each node of the inventory, with its holds and its boots. A node is only
+// a name, and the protection of a machine follows the machine (I11).
 package machines
 
 import (

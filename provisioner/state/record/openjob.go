@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// The kinds of OpenJob besides the rollouts, which have the names of package rollout.
+// The kinds of OpenJob besides the rollouts, which have the names of package kinds.
 const (
 	KindInstall = "install"
 	KindRemoval = "removal"

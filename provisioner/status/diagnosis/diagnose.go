@@ -51,7 +51,7 @@ func examine(f Facts) examination {
 	return examination{Facts: f, planes: f.countControlPlanes(), hasOutage: hasOutage}
 }
 
-// Diagnose returns the causes in the order of Causes. A node has at most one.
+// Diagnose returns the causes in the order of package causes. A node has at most one.
 func Diagnose(f Facts) []Diagnosis {
 	e := examine(f)
 	byCause := map[causes.Cause][]Node{}

@@ -20,6 +20,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/backup/agekeys"
 )
 
+// BackupCommand returns `provision cluster backup`, which takes, lists and verifies etcd snapshots.
 func BackupCommand(a *session.App) *cobra.Command {
 	return session.Group(&cobra.Command{
 		Use:   "backup",

@@ -16,6 +16,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/daemon"
 )
 
+// BootstrapCommand returns `provision cluster bootstrap`, which shows and runs the bootstrap steps of a cluster.
 func BootstrapCommand(a *session.App) *cobra.Command {
 	var steps []string
 	c := &cobra.Command{

@@ -18,6 +18,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/status/health"
 )
 
+// ConfigDiffCommand returns `provision config diff`, which shows how the running configs differ from the inventory.
 func ConfigDiffCommand(a *session.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "diff",
@@ -77,6 +78,7 @@ func configDiff(ctx context.Context, a *session.App) error {
 	return err
 }
 
+// ConfigApplyCommand returns `provision config apply`, which rolls out the inventory's machine configs.
 func ConfigApplyCommand(a *session.App) *cobra.Command {
 	f := upgradeFlags{UpgradeRequest: api.UpgradeRequest{Config: true}}
 	c := &cobra.Command{
@@ -108,6 +110,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 	return c
 }
 
+// ConfigRenderCommand returns `provision config render`, which writes a node's machine config with its secrets.
 func ConfigRenderCommand(a *session.App) *cobra.Command {
 	var out string
 	c := &cobra.Command{

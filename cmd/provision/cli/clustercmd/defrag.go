@@ -7,6 +7,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/api"
 )
 
+// DefragCommand returns `provision cluster defrag`, which defragments etcd one member at a time.
 func DefragCommand(a *session.App) *cobra.Command {
 	f := upgradeFlags{UpgradeRequest: api.UpgradeRequest{Defrag: true}}
 	c := &cobra.Command{

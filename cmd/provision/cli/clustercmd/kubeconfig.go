@@ -24,6 +24,7 @@ type kubeconfigFlags struct {
 	merge, force bool
 }
 
+// KubeconfigCommand returns `provision cluster kubeconfig`, which gets an admin kubeconfig from a control plane.
 func KubeconfigCommand(a *session.App) *cobra.Command {
 	var f kubeconfigFlags
 	c := &cobra.Command{

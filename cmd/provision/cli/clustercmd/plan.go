@@ -16,6 +16,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/status/condition"
 )
 
+// PlanCommand returns `provision plan`, which shows a cluster's drift and what would be done about it.
 func PlanCommand(a *session.App) *cobra.Command {
 	var commit string
 	c := &cobra.Command{

@@ -13,6 +13,7 @@ var rebootFlags = []string{
 	"no-snapshot", "kubeconfig", "outside-window", "gate-timeout", "drain-timeout", "reboot-timeout", "verify-timeout", "accept-degraded-storage",
 }
 
+// RebootCommand returns `provision reboot`, which reboots nodes one at a time.
 func RebootCommand(a *session.App) *cobra.Command {
 	f := upgradeFlags{UpgradeRequest: api.UpgradeRequest{Reboot: true}}
 	c := &cobra.Command{

@@ -22,6 +22,7 @@ type removeFlags struct {
 	kubeconfig string
 }
 
+// RemoveCommand returns `provision remove`, which takes a node out of its cluster.
 func RemoveCommand(a *session.App) *cobra.Command {
 	var f removeFlags
 	c := &cobra.Command{

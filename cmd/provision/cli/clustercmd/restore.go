@@ -24,6 +24,7 @@ type restoreFlags struct {
 	abandon  bool
 }
 
+// RestoreCommand returns `provision cluster restore`, which recovers etcd from a snapshot.
 func RestoreCommand(a *session.App) *cobra.Command {
 	var f restoreFlags
 	c := &cobra.Command{

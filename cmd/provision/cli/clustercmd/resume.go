@@ -20,6 +20,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/kinds"
 )
 
+// ResumeCommand returns `provision resume`, which continues or abandons the open jobs of a cluster.
 func ResumeCommand(a *session.App) *cobra.Command {
 	var changes api.UpgradeRequest
 	var abandons, identity string

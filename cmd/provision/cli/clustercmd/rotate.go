@@ -35,6 +35,7 @@ var passFlags = []string{
 	"outside-window", "gate-timeout", "drain-timeout", "reboot-timeout", "verify-timeout", "accept-degraded-storage",
 }
 
+// RotateCommand returns `provision cluster rotate`, which replaces the secrets of a running cluster.
 func RotateCommand(a *session.App) *cobra.Command {
 	// No patch can fix a pass that a node has rolled back, so running the command again means to retry it.
 	f := rotateFlags{upgradeFlags: upgradeFlags{UpgradeRequest: api.UpgradeRequest{Config: true, Retry: true}}}

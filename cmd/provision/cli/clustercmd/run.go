@@ -19,6 +19,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
+// InstallCommand returns `provision install`, which installs Talos on the nodes that are marked for it.
 func InstallCommand(a *session.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "install",

@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/daemon"
 )
 
+// StopCommand returns `provision stop`, which halts a cluster's job where it can be resumed.
 func StopCommand(a *session.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "stop",

@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/daemon"
 )
 
+// SuspendCommand returns `provision suspend`, which pauses the automatic work on a cluster.
 func SuspendCommand(a *session.App) *cobra.Command {
 	var reason string
 	c := &cobra.Command{

@@ -53,6 +53,7 @@ func (f TimeFlag) String() string {
 // Type implements pflag.Value.
 func (f TimeFlag) Type() string { return "duration" }
 
+// UpgradeCommand returns `provision upgrade`, which rolls out a version of Talos or Kubernetes.
 func UpgradeCommand(a *session.App) *cobra.Command {
 	var f upgradeFlags
 	c := &cobra.Command{

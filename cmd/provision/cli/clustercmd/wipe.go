@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/daemon"
 )
 
+// WipeCommand returns `provision wipe`, which erases data disks of a node.
 func WipeCommand(a *session.App) *cobra.Command {
 	var (
 		r      api.WipeRequest

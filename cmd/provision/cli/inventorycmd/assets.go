@@ -16,6 +16,7 @@ import (
 	"github.com/talos-provision/provision/pxe/assets"
 )
 
+// AssetsCommand returns `provision assets`, which manages the local copies of boot files.
 func AssetsCommand(a *session.App) *cobra.Command {
 	return session.Group(&cobra.Command{
 		Use:   "assets",

@@ -35,6 +35,7 @@ configuration error; 130 interrupted.`,
 	return c
 }
 
+// InstallIPXE fetches the iPXE binaries into out, or into the folder that the settings name, and prints the result.
 func InstallIPXE(ctx context.Context, a *session.App, from, out string) error {
 	asJSON, config, err := a.Reading()
 	if err != nil {

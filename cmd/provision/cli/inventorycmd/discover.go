@@ -121,6 +121,7 @@ func (f *DiscoverFlags) AddBMCFlags(p *pflag.FlagSet) {
 // ClusterName matches the names that a folder of the inventory can have.
 var ClusterName = regexp.MustCompile(`^[^/\\\s._][^/\\\s]*$`)
 
+// Check returns a usage error for flags that are missing or contradict each other.
 func (f DiscoverFlags) Check(cluster string) error {
 	switch {
 	case f.BMCs == "" && !f.pinsInventory():

@@ -7,6 +7,7 @@ import (
 	"github.com/talos-provision/provision/internal/wording"
 )
 
+// InventoryCommand returns `provision inventory`, which shows, validates and generates the inventory.
 func InventoryCommand(a *session.App) *cobra.Command {
 	return session.Group(&cobra.Command{
 		Use:   "inventory",

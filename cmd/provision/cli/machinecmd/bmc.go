@@ -31,6 +31,7 @@ type bmcCommands struct {
 	readsOnly bool
 }
 
+// BMCCommand returns `provision bmc`, which inspects and controls machines out of band.
 func BMCCommand(a *session.App) *cobra.Command {
 	c := &bmcCommands{App: a}
 	root := session.Group(&cobra.Command{

@@ -22,6 +22,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/outofband"
 )
 
+// ConsoleCommand returns `provision console`, which leads to a node's console through its BMC.
 func ConsoleCommand(a *session.App) *cobra.Command {
 	var open bool
 	c := &cobra.Command{

@@ -19,6 +19,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
+// HoldCommand returns `provision hold`, which keeps jobs away from a node, or lists the holds.
 func HoldCommand(a *session.App) *cobra.Command {
 	var reason string
 	c := &cobra.Command{
@@ -51,6 +52,7 @@ after confirmation. The machine itself continues to run.` + session.ExitOfState,
 	return c
 }
 
+// ReleaseCommand returns `provision release`, which ends the hold of a node.
 func ReleaseCommand(a *session.App) *cobra.Command {
 	return &cobra.Command{
 		Use:     "release",
@@ -67,7 +69,7 @@ func ReleaseCommand(a *session.App) *cobra.Command {
 	}
 }
 
-// connector is withDaemon or withInventory.
+// connector is WithDaemon or WithInventory.
 type connector func(*session.Session, context.Context, session.Need, func(context.Context, session.Daemon) error) error
 
 // changeHolds sets or ends the holds of the named nodes. After each node, it prints the node's name
@@ -106,7 +108,7 @@ func changeHolds(ctx context.Context, a *session.App, connect connector, done st
 	})
 }
 
-// NamesUnlistedNode reports whether readNodes has failed only because no file has the one name that was given.
+// NamesUnlistedNode reports whether ReadNodes has failed only because no file has the one name that was given.
 func NamesUnlistedNode(s *session.Session, hostlist string, readErr error) bool {
 	plain := hostlist != "" && !strings.ContainsAny(hostlist, ",[]*?/ ") && s.Flags.Selector == "" && s.Flags.Exclude == ""
 	return readErr != nil && s.Tree != nil && plain && slices.Contains(s.Tree.Clusters(), s.Flags.Cluster)

@@ -18,6 +18,7 @@ import (
 // reloadPace is the interval at which the daemon is asked whether it has read its inventory.
 const reloadPace = 500 * time.Millisecond
 
+// ReloadCommand returns `provision reload`, which has the daemon read its inventory now.
 func ReloadCommand(a *session.App) *cobra.Command {
 	var commit string
 	var timeout time.Duration

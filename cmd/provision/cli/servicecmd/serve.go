@@ -28,6 +28,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/web/dashboard"
 )
 
+// ServeCommand returns `provision serve`, which runs the daemon.
 func ServeCommand(a *session.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "serve",

@@ -84,7 +84,7 @@ func (d *daemonSettings) regenerateCommand(o generated.Origin) (command, where s
 	return command + wording.Command(slices.Concat([]string{"provision", "serve", "config"}, o.Flags, []string{"--out", d.file})...), ""
 }
 
-// ReloadCommand has sudo unless the daemon runs as the owner of its settings.
+// reloadCommand has sudo unless the daemon runs as the owner of its settings.
 func (d *daemonSettings) reloadCommand() string {
 	words := append([]string{"provision", "reload"}, placeFlags(d.s)...)
 	if info, err := os.Stat(d.file); err == nil {

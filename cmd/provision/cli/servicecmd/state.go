@@ -22,6 +22,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
+// StateCommand returns `provision state`, which backs up, restores and checks the state.
 func StateCommand(a *session.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "state",

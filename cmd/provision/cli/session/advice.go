@@ -42,7 +42,7 @@ func (w *placingWriter) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// placeAdvice has all text for people pass through placeCommand.
+// placeAdvice has all text for people pass through PlaceCommand.
 func (a *App) placeAdvice(c *cobra.Command) {
 	printsHelp := IsGroup(c) && c.HasParent()
 	if printsHelp || PathBelow(c) == "serve" { // the daemon's log is read elsewhere
@@ -89,7 +89,7 @@ func (f Flags) PlaceCommand(line string) string {
 	return f.addSudo(line)
 }
 
-// formatCommand is placeCommand for a command that is still a value.
+// formatCommand is PlaceCommand for a command that is still a value.
 func (f Flags) formatCommand(c advice.Command) string {
 	r := RuleOf(string(c.Verb))
 	for flag := range slices.Chunk(f.Location(), 2) {
@@ -108,7 +108,7 @@ func (f Flags) formatCommand(c advice.Command) string {
 	return c.String()
 }
 
-// placeStored is placeCommand for a stored command, which may be that of another program.
+// placeStored is PlaceCommand for a stored command, which may be that of another program.
 func (f Flags) placeStored(line string) string {
 	if !strings.HasPrefix(line, "provision ") {
 		return line

@@ -38,7 +38,7 @@ type App struct {
 	Loaded atomic.Pointer[settings.File]
 	// Tolerated is nil unless the command goes on although the inventory has errors.
 	Tolerated atomic.Pointer[isolation.Inventory]
-	// placedOut and placedErrOut are behind out and errOut, and stdout is behind placedOut.
+	// placedOut and placedErrOut are behind Out and ErrOut, and Stdout is behind placedOut.
 	placedOut, placedErrOut placingWriter
 	Stdout                  checkedWriter
 	// commit is nil unless the command reads a daemon's checkout in place of a clone.

@@ -16,6 +16,7 @@ import (
 // is a short way to write --cluster or --node, so a command reads only these flags.
 type argumentKind string
 
+// The arguments that a command can take. Those in brackets may be left out.
 const (
 	noArgument     argumentKind = ""
 	ACluster       argumentKind = "[CLUSTER]"

@@ -135,6 +135,7 @@ func (s *Session) ExplainNoDaemon() error {
 	return ErrNoDaemon()
 }
 
+// ErrNoDaemon ends a command that needs a daemon and finds none, and says how to get one.
 func ErrNoDaemon() error {
 	return ExitWith(ExitFailed, "no daemon responds: start `provision serve`, see `systemctl status provision`, or name one with --server URL")
 }
@@ -177,6 +178,7 @@ func (s *Session) KnownMachines(ctx context.Context) (known *machines.Known, err
 	return known, err
 }
 
+// ErrInterruptedEarly ends a command that was interrupted before it changed anything.
 var ErrInterruptedEarly = ExitWith(ExitInterrupted, "interrupted: nothing was touched")
 
 // SuspensionsFor returns those of a cluster, or of all.
@@ -185,6 +187,7 @@ func (d Daemon) SuspensionsFor(ctx context.Context, cluster string) ([]api.Suspe
 	return SuspensionsOf(all, cluster), err
 }
 
+// SuspensionsOf returns the suspensions that apply to a cluster, including those of all clusters. It returns all for "".
 func SuspensionsOf(all []api.Suspension, cluster string) []api.Suspension {
 	return slices.DeleteFunc(slices.Clone(all), func(s api.Suspension) bool { return cluster != "" && s.Cluster != "" && s.Cluster != cluster })
 }

@@ -35,6 +35,7 @@ func (a *App) argumentWords(kind argumentKind) cobra.CompletionFunc {
 	}
 }
 
+// AnyFile lets the shell complete the names of files.
 func AnyFile(*cobra.Command, []string, string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	return nil, cobra.ShellCompDirectiveDefault
 }

@@ -65,6 +65,7 @@ func (s *Session) Diagnose(ctx context.Context, d Daemon, cluster string) (*api.
 }
 
 const (
+	// HintPrefix begins the line with the remedy for a problem.
 	HintPrefix = "  -> "
 	// stepIndent puts a line below the text of a step.
 	stepIndent = "      "

@@ -30,6 +30,7 @@ type guard struct {
 }
 
 const (
+	// GuardCommandName is the argument with which the program starts itself as the guard of a terminal.
 	GuardCommandName = "guard-terminal"
 	// guardDone is sent to the guard if it has nothing to restore.
 	guardDone = "\x00done"
@@ -98,6 +99,7 @@ func (g *guard) end(message string) {
 	})
 }
 
+// GuardCommand returns the hidden command that restores the terminal after a job with a board was killed.
 func GuardCommand(a *App) *cobra.Command {
 	return &cobra.Command{
 		Use:    GuardCommandName,

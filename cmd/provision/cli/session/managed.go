@@ -95,6 +95,7 @@ func (s *Session) Contact(admin net.Addr) kubernetes.Contact {
 	return DescribeContact(&s.Config, s.ConfigFile(), admin)
 }
 
+// DescribeContact says how others find this daemon: its host, the URL of its API, and its files.
 func DescribeContact(config *settings.File, file string, admin net.Addr) kubernetes.Contact {
 	hostname, _ := os.Hostname()
 	c := kubernetes.Contact{Host: cmp.Or(hostname, "an unknown host"), Server: serverURL(config.Admin, admin, hostname), Config: settings.Absolute(file)}

@@ -87,7 +87,7 @@ func (s *Session) checkOwnState(n Need) error {
 	return ExitWith(ExitRefused, text.String())
 }
 
-// remedyForNamed is remedyForManaged for an entry of the inventory, which may be older than the daemon's admin API.
+// remedyForNamed is RemedyForManaged for an entry of the inventory, which may be older than the daemon's admin API.
 func (s *Session) remedyForNamed(d controllers.Daemon) string {
 	remedy := s.RemedyForManaged(d.Contact())
 	if d.Server != "" {

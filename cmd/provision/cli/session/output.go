@@ -16,6 +16,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 )
 
+// IsTerminal is false for a pipe or a file.
 func IsTerminal(f *os.File) bool { return term.IsTerminal(int(f.Fd())) }
 
 // CheckOutput returns an error for a value of -o that the command does not have. A command without a

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 )
 
+// IsRegular reports whether name is a regular file, or a link to one.
 func IsRegular(name string) bool {
 	info, err := os.Stat(name)
 	return err == nil && info.Mode().IsRegular()
@@ -42,6 +43,7 @@ func ResolveOut(file string) (string, error) {
 	return file, nil
 }
 
+// Exists follows links, and is also false for a path that may not be looked up.
 func Exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil

@@ -12,7 +12,7 @@ import (
 // Question is a question of a command that writes files. A flag with the same meaning answers it too.
 // T collects the answers.
 type Question[T any] struct {
-	// ask is empty if there is only the flag.
+	// Ask is empty if there is only the flag.
 	Flag, Help, Ask string
 	// Propose returns the likely answer. It is nil if there is none.
 	Propose func(*T) string

@@ -193,6 +193,7 @@ func ignoreCredentials(ctx context.Context, a *App, files []string) {
 	}
 }
 
+// EncryptingURL returns the address of the manual's section on encrypting a file.
 func EncryptingURL() string { return wording.ManualURL("secrets.md#encrypt-another-file") }
 
 func reportTracked(a *App, project string, files []string) {

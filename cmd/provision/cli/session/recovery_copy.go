@@ -28,6 +28,7 @@ func listSecretsOfSettings(a *App) []string {
 	return nil
 }
 
+// SyncRecoveryCopies updates the recovery copies of the nodes' cluster secrets. A failure is only a warning.
 func SyncRecoveryCopies(a *App, dir string, nodes []inventory.Node) {
 	if a.command == nil || a.Completing || a.command.Name() == "serve" { // a daemon's secrets are copies already
 		return

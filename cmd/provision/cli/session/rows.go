@@ -90,6 +90,7 @@ func Age(t, now time.Time) string {
 // Ending says how a node ended. Nodes with the same ending are printed together.
 type Ending struct{ state, cause, message, err, Hint string }
 
+// EndingOf takes the state, the cause and the remedy from the record of a node.
 func EndingOf(n store.Node) Ending {
 	return Ending{state: strings.ToLower(n.State), cause: n.Cause, message: n.Message, err: n.Error, Hint: n.Hint}
 }

@@ -32,6 +32,7 @@ type rule struct {
 }
 
 var (
+	// SelectionFlags are the names of the flags that choose nodes.
 	SelectionFlags = []string{"cluster", "node", "selector", "exclude"}
 	clusterFlag    = []string{"cluster"}
 	oneNodeFlags   = []string{"cluster", "node"}

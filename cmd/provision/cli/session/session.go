@@ -24,7 +24,7 @@ type Session struct {
 	Config   settings.File
 	Tree     *inventory.Tree
 	Selected []inventory.Node
-	// Judged is the inventory that withInventory has chosen.
+	// Judged is the inventory that WithInventory has chosen.
 	Judged  InventoryRead
 	telling sync.Mutex // held while an event is printed; they come from several goroutines
 	// LiftsSuspensions is true for resume, which does so after the job that it continues.

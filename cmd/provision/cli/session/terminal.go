@@ -34,6 +34,7 @@ func (a *App) boardable() bool {
 	return out != nil && !a.Flags.NoTUI && os.Getenv("CI") == "" && AbleTerm(os.Getenv("TERM")) && inForeground(out)
 }
 
+// AbleTerm reports whether a terminal with this value of TERM understands escape sequences.
 func AbleTerm(term string) bool { return term != "" && term != "dumb" }
 
 // AllowsColor follows no-color.org.

@@ -21,6 +21,7 @@ func (t Trouble) Whose() string {
 	return fmt.Sprintf("%d nodes, %s", len(t.Nodes), FoldNames(t.Nodes))
 }
 
+// PrintTroubles writes a paragraph for each trouble: whom it affects, its reason, and its remedy.
 func PrintTroubles(w io.Writer, troubles []Trouble) {
 	for _, t := range troubles {
 		Say(w, "\n%s: %s\n  -> %s\n", t.Whose(), indented(t.Reason), t.Hint)

@@ -12,7 +12,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/status/condition"
 )
 
-// WithInventory is withDaemon for a command whose result depends on the inventory (I26). A job only begins if the daemon has the
+// WithInventory is WithDaemon for a command whose result depends on the inventory (I26). A job only begins if the daemon has the
 // operator's files. A preview of other files is made in this process, with a copy of the daemon's state.
 func (s *Session) WithInventory(ctx context.Context, n Need, command func(context.Context, Daemon) error) error {
 	return s.WithDaemon(ctx, n, func(ctx context.Context, d Daemon) (err error) {

@@ -32,6 +32,7 @@ type adoptFlags struct {
 	bmc              inventorycmd.DiscoverFlags
 }
 
+// ClusterAdoptCommand returns `provision cluster adopt`, which writes the inventory of a running cluster.
 func ClusterAdoptCommand(a *session.App) *cobra.Command {
 	var f adoptFlags
 	c := &cobra.Command{

@@ -30,6 +30,7 @@ type clusterInitFlags struct {
 	switches layout.Switches
 }
 
+// ClusterInitCommand returns `provision cluster init`, which lays out the nodes of a new cluster.
 func ClusterInitCommand(a *session.App) *cobra.Command {
 	var f clusterInitFlags
 	c := &cobra.Command{

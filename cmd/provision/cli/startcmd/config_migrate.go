@@ -17,6 +17,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/setup/migrate"
 )
 
+// ConfigMigrateCommand returns `provision config migrate`, which rewrites patches for the documents of a newer Talos.
 func ConfigMigrateCommand(a *session.App) *cobra.Command {
 	var dryRun bool
 	c := &cobra.Command{

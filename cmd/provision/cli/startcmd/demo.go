@@ -19,6 +19,7 @@ import (
 // demos are the demos that fleetsim has. The first one is the default.
 var demos = []string{"install", "dashboard", "ready", "upgrade"}
 
+// DemoCommand returns `provision demo`, which runs the program against emulated servers.
 func DemoCommand(a *session.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "demo [DEMO]",

@@ -25,6 +25,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/setup/doctor"
 )
 
+// DoctorCommand returns `provision doctor`, which checks this host and its networks.
 func DoctorCommand(a *session.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "doctor",

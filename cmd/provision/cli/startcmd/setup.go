@@ -50,6 +50,7 @@ type setup struct {
 	found         existingInventory
 }
 
+// InitCommand returns `provision init`, which asks for the settings of a new site.
 func InitCommand(a *session.App) *cobra.Command {
 	var noDoctor, schemas bool
 	c := &cobra.Command{

@@ -92,7 +92,7 @@ func (s *setup) keepCredentials(out io.Writer, f session.Flags, e *encryption) e
 	return e.EnsureRule(filepath.Join(e.Dir, passwordFile))
 }
 
-// CredentialFlags returns the answers as flags of discover, which saves them beside each address that it adds.
+// credentialFlags returns the answers as flags of discover, which saves them beside each address that it adds.
 func (s *setup) credentialFlags() []string {
 	args := []string{"--username", s.Username}
 	if s.PasswordFile == "" {

@@ -21,6 +21,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/status/health"
 )
 
+// ClusterHealthCommand returns `provision cluster health`, which checks a running cluster now.
 func ClusterHealthCommand(a *session.App) *cobra.Command {
 	var timeout time.Duration
 	c := &cobra.Command{

@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/cli/session"
 )
 
+// DashboardCommand returns `provision dashboard`, which prints a link that signs in to the dashboard.
 func DashboardCommand(a *session.App) *cobra.Command {
 	var readOnly bool
 	c := &cobra.Command{

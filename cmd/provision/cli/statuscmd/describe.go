@@ -18,6 +18,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/status/condition"
 )
 
+// DescribeCommand returns `provision describe`, which shows all that is known about one node.
 func DescribeCommand(a *session.App) *cobra.Command {
 	var parts bool
 	c := &cobra.Command{

@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
+// EventsCommand returns `provision events`, which prints or follows the events of the nodes.
 func EventsCommand(a *session.App) *cobra.Command {
 	var follow bool
 	c := &cobra.Command{

@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
+// HistoryCommand returns `provision history`, which lists the latest jobs of each cluster.
 func HistoryCommand(a *session.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "history",

@@ -26,6 +26,7 @@ type stateLabels struct {
 // turn is the part of one node in a run.
 type turn struct{ run, node string }
 
+// LabelsOf returns a reader of the daemon's nodes and events that words each state for its kind of rollout.
 func LabelsOf(s *session.Session, d session.Daemon) *stateLabels {
 	return &stateLabels{s: s, d: d, kinds: map[string]string{}, entered: map[turn]string{}}
 }

@@ -26,6 +26,7 @@ type statusFlags struct {
 	unknown, watch, noHeaders bool
 }
 
+// StatusCommand returns `provision status`, which shows the condition of each cluster and its nodes.
 func StatusCommand(a *session.App) *cobra.Command {
 	var f statusFlags
 	c := &cobra.Command{

@@ -17,6 +17,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
+// WatchCommand returns `provision watch`, which shows the nodes on a live board.
 func WatchCommand(a *session.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "watch",

@@ -1,5 +1,5 @@
-// Package cluster upgrades the clusters of the inventory, and removes nodes from them. It knows the nodes of a cluster
-// and how to reach them, and turns the request of a person into the options of package upgrade.
+// Package cluster connects a rollout to a cluster of the inventory. It knows the nodes of the cluster and how to reach
+// them, and turns the request of a person into the options of package rollout.
 package cluster
 
 import (
@@ -90,7 +90,7 @@ type Upgrade struct {
 	Live  *live.Cluster
 	Ctx   context.Context // ends when the cluster's Lease is lost
 	Lost  context.CancelCauseFunc
-	// API is nil unless reachKubernetes has reached it.
+	// API is nil unless ReachKubernetes has reached it.
 	API live.Kubernetes
 	// Software and target are what will run, and in which version.
 	Software rollout.Software
@@ -109,7 +109,7 @@ type Upgrade struct {
 	endpoints     sync.Map
 	movesEndpoint atomic.Bool
 
-	// PartOf is the ID of the wipe that this reboot belongs to, and orderReboot replaces its call of Talos.
+	// PartOf is the ID of the wipe that this reboot belongs to, and OrderReboot replaces its call of Talos.
 	PartOf      string
 	OrderReboot func() error
 	// SkipsChecks leaves out the user's checks, but not the hooks.

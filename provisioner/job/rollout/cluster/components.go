@@ -20,7 +20,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// runner is implemented by package upgrade for Talos, and by package components for Kubernetes and configs.
+// runner is implemented by package rollout for Talos, and by package components for Kubernetes and configs.
 type runner interface {
 	Plan(ctx context.Context) (rollout.Plan, error)
 	Run(ctx context.Context) (rollout.Result, error)

@@ -15,7 +15,7 @@ import (
 )
 
 // ReachKubernetes connects to the Kubernetes API and adds it to the options. If the API cannot be reached, the plan
-// says so, and reachKubernetes returns no error.
+// says so, and ReachKubernetes returns no error.
 func (u *Upgrade) ReachKubernetes(ctx context.Context, o *rollout.Options) error {
 	u.API = u.Live.Clients.Kubernetes
 	if u.API != nil {
@@ -39,6 +39,7 @@ func (u *Upgrade) ReachKubernetes(ctx context.Context, o *rollout.Options) error
 	return nil
 }
 
+// Upgrader returns what drains and locks the cluster, with the options of this request.
 func (u *Upgrade) Upgrader(cluster *kubernetes.Cluster) kubernetes.Upgrader {
 	// A hook may change the setting that keeps an operator from allowing an eviction.
 	hasHooks := len(u.Config.Hooks) > 0 || len(u.Tree.Policy(u.Request.Cluster).Hooks) > 0

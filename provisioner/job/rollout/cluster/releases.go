@@ -27,7 +27,7 @@ const (
 )
 
 // releases returns the versions that the Image Factory lists. If the factory does not answer, releases returns the last
-// list from a file, and kept is the time of this list. Without such a file it returns nothing, and package upgrade uses
+// list from a file, and kept is the time of this list. Without such a file it returns nothing, and package rollout uses
 // its own list.
 func (u *Upgrade) releases(ctx context.Context) (releases []release.Version, kept time.Time) {
 	file := u.Releases

@@ -45,6 +45,7 @@ func (s RunStore) storedName(cluster string) (string, error) {
 	return s.u.Live.Registry().StoredName(cluster)
 }
 
+// Run returns the stored run of a cluster, also if that was stored under an earlier name of the cluster.
 func (s RunStore) Run(_ context.Context, cluster string) (run rollout.Run, found bool, err error) {
 	stored, err := s.storedName(cluster)
 	if err != nil || stored == "" {
@@ -56,10 +57,12 @@ func (s RunStore) Run(_ context.Context, cluster string) (run rollout.Run, found
 	return run, found, err
 }
 
+// SaveRun replaces the stored run of the run's cluster.
 func (s RunStore) SaveRun(_ context.Context, run rollout.Run) error {
 	return s.u.State.SaveUpgradeRun(run.Cluster, run)
 }
 
+// Records returns the records of the nodes that belong to one run.
 func (s RunStore) Records(_ context.Context, cluster, run string) ([]rollout.Record, error) {
 	stored, err := s.storedName(cluster)
 	if err != nil || stored == "" {
@@ -79,8 +82,10 @@ func (s RunStore) Records(_ context.Context, cluster, run string) ([]rollout.Rec
 	return records, err
 }
 
+// Tell stores an event without changing a record.
 func (s RunStore) Tell(_ context.Context, event store.Event) error { return s.u.State.Tell(event) }
 
+// Record stores a node's record with its event. For a node that is done, it first notes what the rollout has changed.
 func (s RunStore) Record(_ context.Context, record rollout.Record, event store.Event) error {
 	if s.u.kind().Version == kinds.TalosVersion && record.State == lifecycle.Upgraded {
 		if err := s.u.State.SetTalosVersion(record.Cluster, record.Node, record.Target.String()); err != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/safety/guard"
 )
 
+// MoveVIP has a node hand its virtual IP to another, within the timeouts of this rollout.
 func (u *Upgrade) MoveVIP(ctx context.Context, admin guard.VIPNode, host string) error {
 	return guard.MoveVIP(ctx, admin, host, u.Config.CallTimeout, u.Config.Poll)
 }

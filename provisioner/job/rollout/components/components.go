@@ -1,6 +1,6 @@
 // Package components upgrades Kubernetes on the nodes of a cluster, by the same changes as `talosctl upgrade-k8s`: the
 // API server of each control plane, then all other components of each, then the kubelets of the workers, and at last
-// the bootstrap manifests. It is a kind of rollout, so every guard is that of package upgrade. No node reboots, and none
+// the bootstrap manifests. It is a kind of rollout, so every guard is that of package rollout. No node reboots, and none
 // is drained.
 package components
 

@@ -209,7 +209,7 @@ func TestTheNextTurnIsThatOfTheFirstComponentThatLags(t *testing.T) {
 	}
 }
 
-// Package upgrade explains this code if Talos is newer than the library.
+// Package rollout explains this code if Talos is newer than the library.
 func TestATalosWhoseConfigCannotBeParsedIsStillReportedAsUnsupported(t *testing.T) {
 	t.Parallel()
 	s := cluster("v1.35.2")

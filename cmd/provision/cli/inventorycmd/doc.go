@@ -1,0 +1,2 @@
+// Package inventorycmd has the commands that show, validate and generate the inventory, and those that manage boot assets.
+package inventorycmd
