@@ -44,8 +44,8 @@ type Link struct {
 	addresses   []netip.Addr
 	gateways    []netip.Addr // of its default routes
 	dhcp        bool
-	// vlan, Mtu and the mode of a bond are as they are written, or "".
-	vlan, Mtu, mode string
+	// vlan, MTU and the mode of a bond are as they are written, or "".
+	vlan, MTU, mode string
 }
 
 // LinkRef means a link by its name or by a deviceSelector.
@@ -139,7 +139,7 @@ func (l *links) add(one Link, d *yaml.Node) {
 	if one.dhcp = IsTrue(Scalar(d, "dhcp")); one.dhcp {
 		l.Leases++
 	}
-	one.vlan, one.Mtu, one.mode = Scalar(d, "vlanId")+Scalar(d, "vlanID"), Scalar(d, "mtu"), Scalar(d, "bond", "mode")+Scalar(d, "bondMode")
+	one.vlan, one.MTU, one.mode = Scalar(d, "vlanId")+Scalar(d, "vlanID"), Scalar(d, "mtu"), Scalar(d, "bond", "mode")+Scalar(d, "bondMode")
 	options := cmp.Or(Find(d, "bond"), d)
 	one.unmonitored = one.bond && Scalar(options, "miimon")+Scalar(options, "arpInterval") == ""
 	l.addVIP(Scalar(d, "vip", "ip"), one)

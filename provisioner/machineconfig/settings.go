@@ -37,8 +37,6 @@ type Side struct {
 	Tree
 }
 
-// The functions of this file derive what a condition compares from the effective settings of a side.
-
 // First returns the first of some keys that has a value, or nil. They are written as in the table of effects.
 func (t Tree) First(keys ...string) *yaml.Node {
 	for _, key := range keys {

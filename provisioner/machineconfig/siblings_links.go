@@ -19,8 +19,8 @@ func (l *links) traits(n inventory.Node) (all []string) {
 		own = inventory.Network{Address: own.Address}
 	}
 	for _, one := range l.All {
-		if one.Mtu != "" && one.Mtu != strconv.Itoa(int(own.MTU)) {
-			all = append(all, linkTrait+"the MTU "+one.Mtu)
+		if one.MTU != "" && one.MTU != strconv.Itoa(int(own.MTU)) {
+			all = append(all, linkTrait+"the MTU "+one.MTU)
 		}
 		name := "the link " + one.Name
 		if one.vlan != "" {

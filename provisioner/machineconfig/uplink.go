@@ -35,7 +35,7 @@ func (l *links) UplinkOf(ip netip.Addr) (u Uplink, known bool) {
 		one = l.Defined(one.LinkRef)
 	}
 	for range l.All { // a config may have a loop
-		switch u.mtu = cmp.Or(u.mtu, one.Mtu); {
+		switch u.mtu = cmp.Or(u.mtu, one.MTU); {
 		case one.bond:
 			u.Bond = one
 			return u, true
@@ -57,7 +57,7 @@ func (l *links) UplinkOf(ip netip.Addr) (u Uplink, known bool) {
 func (l *links) Defined(ref LinkRef) Link {
 	found := Link{LinkRef: ref}
 	for _, one := range l.All {
-		if one.LinkRef == ref && !found.Virtual && (one.Virtual || found.Mtu == "") {
+		if one.LinkRef == ref && !found.Virtual && (one.Virtual || found.MTU == "") {
 			found = one
 		}
 	}

@@ -170,9 +170,6 @@ func isInternalAddress(text string) bool {
 	return err == nil && a.Zone() == "" && (a.IsPrivate() || !a.IsGlobalUnicast())
 }
 
-// A diff hides what is not known to be public. A patch is only worth keeping if it can be read, so this file makes
-// exceptions to Suspect for what cannot be a credential, and adds what has the form of one.
-
 // Suspect finds a secret by the name of its key, by a word in a text, or as the login or query of a URL.
 var Suspect = regexp.MustCompile(`(?i)secret|token|passw|passphrase|credential|bearer|wireguard|keys?("|=)|"env"|-----BEGIN|://[^"\s]*[@?]`)
 

@@ -1,5 +1,5 @@
 // Package verdict judges the health of a running cluster (I23). The probes, the gates of a rollout, the repair and
-// `cluster health` each fill in an Observation, and none has rules of its own. Drift is no part of health.
+// `cluster health` each fill in an Observation. Only `cluster health` adds warnings of its own. Drift is no part of health.
 package verdict
 
 import (

@@ -14,6 +14,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
+// The functions of this file derive what a condition compares from the effective settings of a side.
+
 func dnsDomain(s machineconfig.Side) string {
 	return cmp.Or(machineconfig.Scalar(s.First("KubeNetworkConfig.dnsDomain")), constants.DefaultDNSDomain)
 }

@@ -33,7 +33,7 @@ func (d *deriver) workersUseDHCP() bool {
 func (r RunningNode) hasLinksToShare() bool {
 	l := &r.Config.Of().Facts.Links
 	ip, _ := netip.ParseAddr(r.Node.IP) // no link has the zero address
-	return (len(l.With(ip)) > 0 || l.Leases > 0) && slices.ContainsFunc(l.All, func(one machineconfig.Link) bool { return one.Virtual && !one.Inner || one.Mtu != "" })
+	return (len(l.With(ip)) > 0 || l.Leases > 0) && slices.ContainsFunc(l.All, func(one machineconfig.Link) bool { return one.Virtual && !one.Inner || one.MTU != "" })
 }
 
 // nameNewNodes returns the patch with the hostname of a new node, if its siblings have none to share. It marks the

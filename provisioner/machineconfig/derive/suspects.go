@@ -10,6 +10,9 @@ import (
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
+// A diff hides what is not known to be public. A patch is only worth keeping if it can be read, so this file makes
+// exceptions to machineconfig.Suspect for what cannot be a credential, and adds what has the form of one.
+
 var (
 	loginKey = regexp.MustCompile(`(?i)(^|[_.-])(user(name)?|login|auth|authorization|pass|pwd|psk|pin)$`)
 	// publicKey matches the keys that only sound secret, or that say where a secret is.
