@@ -12,7 +12,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	"unicode"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -298,6 +297,9 @@ type checker struct {
 	seen map[reflect.Type]bool
 }
 
+// publishedNames are the schemas whose Go types have another name. Generated clients depend on the name of a schema.
+var publishedNames = map[string]string{"StalledVolume": "Volume", "StalledPull": "Pull"}
+
 func newChecker(t *testing.T, d document) *checker { return &checker{t, d, map[reflect.Type]bool{}} }
 
 func (c *checker) check(at string, s schema, of reflect.Type) {
@@ -306,15 +308,17 @@ func (c *checker) check(at string, s schema, of reflect.Type) {
 		of = of.Elem()
 	}
 	if of.Kind() == reflect.Struct && of != reflect.TypeFor[time.Time]() {
-		name := []rune(of.Name())
-		name[0] = unicode.ToUpper(name[0])
-		if want := "#/components/schemas/" + string(name); s.Ref != want {
+		name, isRenamed := publishedNames[of.Name()]
+		if !isRenamed {
+			name = strings.ToUpper(of.Name()[:1]) + of.Name()[1:]
+		}
+		if want := "#/components/schemas/" + name; s.Ref != want {
 			c.t.Errorf("%s: openapi.json has %q where Go has %s; want %s", at, s.Ref, of, want)
 			return
 		}
 		if !c.seen[of] {
 			c.seen[of] = true
-			c.object(of.String(), c.d.Components.Schemas[string(name)], of)
+			c.object(of.String(), c.d.Components.Schemas[name], of)
 		}
 		return
 	}
