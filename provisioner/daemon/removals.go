@@ -123,7 +123,7 @@ func (ro *rolloutRunner) endRemovalHooks(l *leading, name string) error {
 
 	u, err := ro.newUpgrade(ctx, l, api.UpgradeRequest{Cluster: name}, ro.inventory.pinned(ctx))
 	if err != nil {
-		return nil //nolint:nilerr // the comparison reports it
+		return nil // the comparison reports it
 	}
 
 	return u.EndRemovalHooks(ctx)

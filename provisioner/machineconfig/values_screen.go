@@ -179,8 +179,10 @@ func (p Place) Passes(keys []string) bool {
 }
 
 const (
-	// HiddenValue takes the place of a value that may be secret, and Elision that of lines that are the same.
-	HiddenValue, Elision = "(hidden)", "…"
+	// HiddenValue takes the place of a value that may be secret.
+	HiddenValue = "(hidden)"
+	// Elision takes the place of lines that are the same.
+	Elision = "…"
 	// ContextLines is how many equal lines stand before and after a difference.
 	ContextLines = 2
 	// Indentation is one level of the YAML that is written or shown.

@@ -34,6 +34,7 @@ func ParseVersion(s string) (Version, bool) {
 	return Version{number.Major, number.Minor, number.Patch}, valid
 }
 
+// Less reports whether v is older than other.
 func (v Version) Less(other Version) bool {
 	for i := range v {
 		if v[i] != other[i] {

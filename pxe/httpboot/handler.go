@@ -196,7 +196,7 @@ func text(w http.ResponseWriter, status int, body string) {
 	header.Set("Content-Length", strconv.Itoa(len(body)))
 	header.Set("Cache-Control", "no-store")
 	w.WriteHeader(status)
-	_, _ = io.WriteString(w, body) // an error means that the client is gone
+	_, _ = io.WriteString(w, body) //nolint:gosec // plain text; an error means that the client is gone
 }
 
 func notFound(w http.ResponseWriter) {

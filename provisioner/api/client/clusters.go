@@ -53,7 +53,7 @@ func (c *Client) Suspensions(ctx context.Context) ([]api.Suspension, error) {
 
 // Suspend calls api.Controller.Suspend.
 func (c *Client) Suspend(ctx context.Context, cluster, reason string) (api.Suspension, error) {
-	return post[api.Suspension](ctx, c, callTimeout, "/clusters/"+url.PathEscape(cluster)+"/suspend", api.SuspendRequest{reason})
+	return post[api.Suspension](ctx, c, callTimeout, "/clusters/"+url.PathEscape(cluster)+"/suspend", api.SuspendRequest{Reason: reason})
 }
 
 // Resume calls api.Controller.Resume.

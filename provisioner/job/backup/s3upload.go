@@ -3,7 +3,7 @@ package backup
 import (
 	"bytes"
 	"context"
-	"crypto/md5"
+	"crypto/md5" //nolint:gosec // S3's checksum
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"

@@ -51,10 +51,10 @@ func (env *environment) groupsOf(labels map[string]string, facts identity.Facts)
 	// The boards of a chassis report the same system serial. If a machine is alone in its chassis,
 	// the group has one member.
 	if serial := identity.NormalizeSerial(facts.Serial); limits.PerChassis > 0 && serial != "" {
-		groups = append(groups, power.Group{"chassis " + serial, limits.PerChassis})
+		groups = append(groups, power.Group{Name: "chassis " + serial, Limit: limits.PerChassis})
 	}
 	if rack := labels[limits.RackLabel]; limits.PerRack > 0 && rack != "" {
-		groups = append(groups, power.Group{"rack " + rack, limits.PerRack})
+		groups = append(groups, power.Group{Name: "rack " + rack, Limit: limits.PerRack})
 	}
 	return groups
 }

@@ -61,7 +61,7 @@ func (q *queue) order(since time.Time) []string {
 func TestI10AFullGroupHoldsUpItsOwnNodesAlone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		rack, chassis := power.Group{"rack r1", 2}, power.Group{"chassis S1", 1}
+		rack, chassis := power.Group{Name: "rack r1", Limit: 2}, power.Group{Name: "chassis S1", Limit: 1}
 		q := &queue{window: power.NewWindow(power.Limits{Parallel: 3, Window: 10 * time.Second})}
 		start := time.Now()
 		q.join(t.Context(), "a", rack, chassis)
@@ -159,7 +159,7 @@ func TestI10NewLimitsHoldForThoseWhoWait(t *testing.T) {
 // Power-ons of other processes count until they are older than the window.
 func TestI10PowerOnsOfOthersCountAsLongAsTheWindow(t *testing.T) {
 	t.Parallel()
-	rack := power.Group{"rack r1", 1}
+	rack := power.Group{Name: "rack r1", Limit: 1}
 	for name, tt := range map[string]struct {
 		ago  time.Duration
 		want string
@@ -201,11 +201,11 @@ func TestTheBreakersOfANodeAreItsChassisAndItsRack(t *testing.T) {
 		serial string
 		want   []power.Group
 	}{
-		"both":                          {both, labels, " s1 ", []power.Group{{"chassis S1", 2}, {"rack r7", 3}}},
-		"no limit of a chassis":         {power.Limits{PerRack: 3, RackLabel: "rack"}, labels, "S1", []power.Group{{"rack r7", 3}}},
-		"no limit of a rack":            {power.Limits{PerChassis: 2, RackLabel: "rack"}, labels, "S1", []power.Group{{"chassis S1", 2}}},
-		"a placeholder is no chassis":   {both, labels, "To be filled by O.E.M.", []power.Group{{"rack r7", 3}}},
-		"without the label, in no rack": {both, nil, "S1", []power.Group{{"chassis S1", 2}}},
+		"both":                          {both, labels, " s1 ", []power.Group{{Name: "chassis S1", Limit: 2}, {Name: "rack r7", Limit: 3}}},
+		"no limit of a chassis":         {power.Limits{PerRack: 3, RackLabel: "rack"}, labels, "S1", []power.Group{{Name: "rack r7", Limit: 3}}},
+		"no limit of a rack":            {power.Limits{PerChassis: 2, RackLabel: "rack"}, labels, "S1", []power.Group{{Name: "chassis S1", Limit: 2}}},
+		"a placeholder is no chassis":   {both, labels, "To be filled by O.E.M.", []power.Group{{Name: "rack r7", Limit: 3}}},
+		"without the label, in no rack": {both, nil, "S1", []power.Group{{Name: "chassis S1", Limit: 2}}},
 		"another label":                 {power.Limits{PerRack: 3, RackLabel: "row"}, labels, "S1", nil},
 	} {
 		c := atWork(t, lifecycle.Identified, stepNone)
@@ -233,7 +233,7 @@ func TestI10NoWindowHasMorePowerOnsThanItsLimits(t *testing.T) {
 func randomWindow(t *testing.T, rng *rand.Rand) {
 	t.Helper()
 	limits := power.Limits{Parallel: 1 + rng.IntN(4), Window: time.Duration(1+rng.IntN(20)) * time.Second}
-	groups := []power.Group{{"rack r1", 1 + rng.IntN(3)}, {"rack r2", 1 + rng.IntN(3)}, {"chassis S1", 1 + rng.IntN(2)}, {"chassis S2", 1}}
+	groups := []power.Group{{Name: "rack r1", Limit: 1 + rng.IntN(3)}, {Name: "rack r2", Limit: 1 + rng.IntN(3)}, {Name: "chassis S1", Limit: 1 + rng.IntN(2)}, {Name: "chassis S2", Limit: 1}}
 	of := map[string][]power.Group{}
 	q := &queue{window: power.NewWindow(limits)}
 	stay := 0
@@ -267,7 +267,7 @@ func randomWindow(t *testing.T, rng *rand.Rand) {
 	in := map[string]bool{}
 	for _, a := range q.let {
 		in[a.name] = true
-		for _, g := range append([]power.Group{{"", limits.Parallel}}, of[a.name]...) {
+		for _, g := range append([]power.Group{{Name: "", Limit: limits.Parallel}}, of[a.name]...) {
 			byGroup[g] = append(byGroup[g], a.at)
 		}
 	}

@@ -261,7 +261,7 @@ func differences(before, after machineconfig.Tree) []difference {
 	for _, kind := range OrderedKinds {
 		if !slices.Equal(Names(before, kind, after), Names(after, kind, before)) {
 			found = append(found, difference{
-				Place: machineconfig.Place{kind, []string{effective.Order}}, before: machineconfig.TextNode("before"), after: machineconfig.TextNode("after"),
+				Place: machineconfig.Place{Kind: kind, Path: []string{effective.Order}}, before: machineconfig.TextNode("before"), after: machineconfig.TextNode("after"),
 			})
 		}
 	}
@@ -287,7 +287,7 @@ func appendDifferences(found []difference, d difference) []difference {
 		return append(found, d)
 	}
 	for _, key := range machineconfig.KeysOf(d.before, d.after) {
-		below := machineconfig.Place{d.Kind, append(slices.Clone(d.Path), key)}
+		below := machineconfig.Place{Kind: d.Kind, Path: append(slices.Clone(d.Path), key)}
 		found = appendDifferences(found, difference{Place: below, name: d.name, before: machineconfig.Find(d.before, key), after: machineconfig.Find(d.after, key)})
 	}
 	return found

@@ -10,7 +10,7 @@ import (
 // changesTo returns the settings that differ from those of the running config, except for the installer.
 func (c comparison) changesTo(form effective.Form) []effective.Change {
 	return slices.DeleteFunc(effective.Diff(c.before.Form, form), func(change effective.Change) bool {
-		return machineconfig.Within(machineconfig.InstallerImages, machineconfig.Place{change.Kind, change.Path})
+		return machineconfig.Within(machineconfig.InstallerImages, machineconfig.Place{Kind: change.Kind, Path: change.Path})
 	})
 }
 
@@ -103,7 +103,7 @@ func (c comparison) explain(written []difference, changes []effective.Change) (x
 	x.movesLinks = slices.ContainsFunc(edits, func(e *editedKey) bool { return moving[e.Kind] && e.touchesLinks() })
 	var implied explanation
 	for _, change := range changes {
-		d := difference{Place: machineconfig.Place{change.Kind, change.Path}, name: change.Name, before: change.Before, after: change.After, implied: true}
+		d := difference{Place: machineconfig.Place{Kind: change.Kind, Path: change.Path}, name: change.Name, before: change.Before, after: change.After, implied: true}
 		v := c.verdictOf(d)
 		if v.staged == nil {
 			x.live = append(x.live, change)

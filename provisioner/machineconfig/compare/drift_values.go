@@ -71,7 +71,7 @@ func findEffectiveDifferences(running, wanted machineconfig.Config) (found []dif
 	}
 	for _, c := range (comparison{before: machineconfig.Side{Form: before}}).changesTo(after) {
 		if !c.Inherent && !slices.Contains(c.Path, effective.Order) {
-			found = append(found, difference{Place: machineconfig.Place{c.Kind, c.Path}, name: c.Name, before: c.Before, after: c.After, implied: true})
+			found = append(found, difference{Place: machineconfig.Place{Kind: c.Kind, Path: c.Path}, name: c.Name, before: c.Before, after: c.After, implied: true})
 		}
 	}
 	return found

@@ -105,7 +105,7 @@ func (c comparison) verdictOf(d difference) verdict {
 	}
 	if !found {
 		// Only a reboot is certain to bring a key of a newer Talos into effect (I14).
-		v.add(rule{effect: EffectReboot, observer: ObserveBoot}, machineconfig.Place{d.Kind, d.Path[:min(len(d.Path), unknownDepth(d.Place))]})
+		v.add(rule{effect: EffectReboot, observer: ObserveBoot}, machineconfig.Place{Kind: d.Kind, Path: d.Path[:min(len(d.Path), unknownDepth(d.Place))]})
 	}
 	return v
 }

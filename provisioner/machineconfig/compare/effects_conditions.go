@@ -101,7 +101,9 @@ func replaced(of func(machineconfig.Side) []string) *condition {
 	}}
 }
 
-func (d difference) id() machineconfig.DocumentID { return machineconfig.DocumentID{d.Kind, d.name} }
+func (d difference) id() machineconfig.DocumentID {
+	return machineconfig.DocumentID{Kind: d.Kind, Name: d.name}
+}
 
 // onlyAdds reports whether a list keeps all of its items.
 func (d difference) onlyAdds() bool {
@@ -154,7 +156,7 @@ func (c comparison) hasVolume(d difference) bool {
 var systemVolumes = []string{"STATE", "EPHEMERAL"}
 
 func (c comparison) switchesEncryption(volume string) bool {
-	id := machineconfig.DocumentID{"VolumeConfig", volume}
+	id := machineconfig.DocumentID{Kind: "VolumeConfig", Name: volume}
 	return encrypts(c.before.Tree, id) != encrypts(c.after.Tree, id)
 }
 

@@ -148,7 +148,7 @@ func (c comparison) changesOnlyLinks(config machineconfig.Config, links []machin
 
 	changes := c.changesTo(form)
 	isOther := func(change effective.Change) bool {
-		return !slices.Contains(links, machineconfig.DocumentID{change.Kind, change.Name})
+		return !slices.Contains(links, machineconfig.DocumentID{Kind: change.Kind, Name: change.Name})
 	}
 
 	return len(changes) > 0 && !slices.ContainsFunc(changes, isOther)

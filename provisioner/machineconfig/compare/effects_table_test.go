@@ -52,7 +52,7 @@ func fieldsOf(p machineconfig.Place, of reflect.Type, parents []reflect.Type) (a
 		case strings.Contains(options, "inline"):
 			all = append(all, fieldsOf(p, field.Type, below)...)
 		case name != "" && name != "-":
-			all = append(all, fieldsOf(machineconfig.Place{p.Kind, append(slices.Clone(p.Path), name)}, field.Type, below)...)
+			all = append(all, fieldsOf(machineconfig.Place{Kind: p.Kind, Path: append(slices.Clone(p.Path), name)}, field.Type, below)...)
 		}
 	}
 	if len(all) == 0 { // it has its own encoding
@@ -73,7 +73,7 @@ func effectsAt(field machineconfig.Place) (effects []string, ok bool) {
 		field.Path = slices.Insert(slices.Clone(field.Path), 3, "*")
 	}
 	for _, setting := range effective.Settings(effective.Place{Kind: field.Kind, Path: field.Path}) {
-		more, always := effectsOfSetting(machineconfig.Place{setting.Kind, setting.Path})
+		more, always := effectsOfSetting(machineconfig.Place{Kind: setting.Kind, Path: setting.Path})
 		effects, ok = append(effects, more...), ok && always
 	}
 	return slices.Compact(effects), ok

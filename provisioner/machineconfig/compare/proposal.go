@@ -68,7 +68,7 @@ func schemaPath(p machineconfig.Place) (_ string, whole bool) {
 		path = append(path, p.Kind)
 	}
 	for i, key := range p.Path {
-		if !machineconfig.IsField(machineconfig.Place{p.Kind, p.Path[:i+1]}) {
+		if !machineconfig.IsField(machineconfig.Place{Kind: p.Kind, Path: p.Path[:i+1]}) {
 			return strings.Join(path, "."), false
 		}
 		path = append(path, key)

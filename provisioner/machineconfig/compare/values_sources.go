@@ -46,7 +46,7 @@ func pathOf(c machineconfig.Config, d difference) string {
 		path = append(path, d.Kind+"["+d.name+"]")
 	}
 	for i, key := range d.Path {
-		if hidesKey(c, machineconfig.Place{d.Kind, d.Path[:i+1]}) {
+		if hidesKey(c, machineconfig.Place{Kind: d.Kind, Path: d.Path[:i+1]}) {
 			key = machineconfig.HiddenName
 		}
 		path = append(path, key)

@@ -86,7 +86,7 @@ func appendEdits(edits []machineconfig.Edit, e machineconfig.Edit, before *yaml.
 	for _, key := range machineconfig.KeysOf(before, e.Value) {
 		if len(e.Path) > 0 || !slices.Contains(machineconfig.Header, key) {
 			below := machineconfig.Edit{
-				Place: machineconfig.Place{e.Kind, append(slices.Clone(e.Path), key)}, Document: e.Document, Value: machineconfig.Find(e.Value, key),
+				Place: machineconfig.Place{Kind: e.Kind, Path: append(slices.Clone(e.Path), key)}, Document: e.Document, Value: machineconfig.Find(e.Value, key),
 			}
 			edits = appendEdits(edits, below, machineconfig.Find(before, key))
 		}

@@ -32,7 +32,7 @@ func OverriddenBy(c machineconfig.Config, n inventory.Node, files []string) (all
 	for i, p := range l.Patches[:max(0, first)] {
 		add := func(s machineconfig.Statement, w machineconfig.Winner, lost bool) {
 			if lost && isLast(w.Part) {
-				line, _ := machineconfig.Origin{p, machineconfig.Entry{Line: s.Line}}.Position()
+				line, _ := machineconfig.Origin{Part: p, Entry: machineconfig.Entry{Line: s.Line}}.Position()
 				if w.Protected || w.Refill != nil { // the text that was merged has other lines than the file
 					w.Line = 0
 				}
@@ -72,7 +72,7 @@ func repeater(l machineconfig.Layering, i int, s machineconfig.Statement) (w mac
 func restorer(l machineconfig.Layering, i int, s machineconfig.Statement) (w machineconfig.Winner, found bool) {
 	for ; i < len(l.Said); i++ {
 		if j := slices.IndexFunc(l.Said[i].Sets, s.Covers); j >= 0 {
-			return machineconfig.Winner{l.Patches[i], l.Said[i].Sets[j], "sets it again"}, true
+			return machineconfig.Winner{Part: l.Patches[i], Statement: l.Said[i].Sets[j], How: "sets it again"}, true
 		}
 	}
 	return w, false

@@ -121,9 +121,9 @@ func stepLines(p api.Plan, actions ...api.StepAction) (lines []string) {
 // stepRisks are the parts of a plan about its bootstrap steps.
 func stepRisks(p api.Plan) []session.Risk {
 	return []session.Risk{
-		{"These bootstrap steps WILL RUN in this order, as cluster-admin", stepLines(p, api.StepRun)},
-		{"These bootstrap steps CANNOT RUN", stepLines(p, api.StepFail)},
-		{"These bootstrap steps are left to " + advice.Bootstrap.Of(p.Cluster).Inline(), stepLines(p, api.StepSkip)},
+		{Heading: "These bootstrap steps WILL RUN in this order, as cluster-admin", Lines: stepLines(p, api.StepRun)},
+		{Heading: "These bootstrap steps CANNOT RUN", Lines: stepLines(p, api.StepFail)},
+		{Heading: "These bootstrap steps are left to " + advice.Bootstrap.Of(p.Cluster).Inline(), Lines: stepLines(p, api.StepSkip)},
 	}
 }
 

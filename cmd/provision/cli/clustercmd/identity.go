@@ -101,7 +101,7 @@ func unlocking(ctx context.Context, a *session.App, keys *agekeys.Unlocker, requ
 	for round, again := 0, true; again && round < maxUnlocks; round++ {
 		again = false
 		for _, locked := range request(api.Identities(keys.Shared())) {
-			var header agekeys.Header
+			header := make(agekeys.Header, 0, len(locked.Stanzas))
 			for _, stanza := range locked.Stanzas {
 				body, _ := hex.DecodeString(stanza.Body) // no identity unwraps an invalid one
 				header = append(header, &agelib.Stanza{Type: stanza.Type, Args: stanza.Args, Body: body})

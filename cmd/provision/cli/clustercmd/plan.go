@@ -206,9 +206,9 @@ func troublesOf(nodes []api.PlanNode) []session.Trouble {
 	var all, stale []session.Trouble // each stale node keeps its own command
 	for _, n := range nodes {
 		if n.Cause == api.CauseStaleEtcd {
-			stale = append(stale, session.Trouble{[]string{n.Node}, n.Reason, n.Hint})
+			stale = append(stale, session.Trouble{Nodes: []string{n.Node}, Reason: n.Reason, Hint: n.Hint})
 		} else if n.Hint != "" {
-			all = append(all, session.Trouble{[]string{n.Node}, n.Reason, n.Hint})
+			all = append(all, session.Trouble{Nodes: []string{n.Node}, Reason: n.Reason, Hint: n.Hint})
 		}
 	}
 	return append(stale, session.Gather(all)...)

@@ -42,5 +42,5 @@ func unlistedList(p wholePlan) []session.Risk {
 	if len(p.Unlisted) == 0 {
 		return nil
 	}
-	return []session.Risk{{"A daemon will reject this commit until its serve.git.allow lists these. After the merge, `provision reload` prints how to allow them", p.Unlisted}}
+	return []session.Risk{{Heading: "A daemon will reject this commit until its serve.git.allow lists these. After the merge, `provision reload` prints how to allow them", Lines: p.Unlisted}}
 }

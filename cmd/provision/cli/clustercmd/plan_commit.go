@@ -29,7 +29,7 @@ func planCommit(a *session.App, cmd *cobra.Command, commit string) error {
 		return err
 	}
 	defer remote.Close()
-	return session.WebStatus(reportCommit(ctx, s, session.Daemon{remote, remote}, commit))
+	return session.WebStatus(reportCommit(ctx, s, session.Daemon{DaemonAPI: remote, Remote: remote}, commit))
 }
 
 func reportCommit(ctx context.Context, s *session.Session, d session.Daemon, commit string) error {
@@ -59,5 +59,5 @@ func deletedList(p wholePlan) []session.Risk {
 	if len(p.Deleted) == 0 {
 		return nil
 	}
-	return []session.Risk{{"These nodes lose their files, but a merge does not remove them from the cluster", []string{session.FoldNames(p.Deleted)}}}
+	return []session.Risk{{Heading: "These nodes lose their files, but a merge does not remove them from the cluster", Lines: []string{session.FoldNames(p.Deleted)}}}
 }

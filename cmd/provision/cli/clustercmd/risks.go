@@ -11,12 +11,12 @@ import (
 // risksOf returns the machines that may be in use, what is destroyed, the warnings, and the bootstrap with its steps.
 func risksOf(p api.Plan) []session.Risk {
 	all := append([]session.Risk{
-		{"These machines are powered on, Talos does not respond, and they MAY BE IN USE", maybeInUse(p)},
-		{"These machines have NO BMC, so they must be POWERED ON MANUALLY", byHand(p)},
-		{"These machines have NO BMC, and a POWER DRIVER switches them", byDriver(p)},
-		{"This will be LOST", byNodes(p, func(n api.PlanNode) []string { return n.Destroys })},
-		{"Warnings", byNodes(p, func(n api.PlanNode) []string { return n.Warnings })},
-		{"An EMPTY etcd will be BOOTSTRAPPED", etcdLines(p)},
+		{Heading: "These machines are powered on, Talos does not respond, and they MAY BE IN USE", Lines: maybeInUse(p)},
+		{Heading: "These machines have NO BMC, so they must be POWERED ON MANUALLY", Lines: byHand(p)},
+		{Heading: "These machines have NO BMC, and a POWER DRIVER switches them", Lines: byDriver(p)},
+		{Heading: "This will be LOST", Lines: byNodes(p, func(n api.PlanNode) []string { return n.Destroys })},
+		{Heading: "Warnings", Lines: byNodes(p, func(n api.PlanNode) []string { return n.Warnings })},
+		{Heading: "An EMPTY etcd will be BOOTSTRAPPED", Lines: etcdLines(p)},
 	}, stepRisks(p)...)
 	return slices.DeleteFunc(all, func(r session.Risk) bool { return len(r.Lines) == 0 })
 }

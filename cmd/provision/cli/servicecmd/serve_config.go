@@ -143,7 +143,7 @@ func (d *daemonSetup) text() ([]byte, error) {
 		{"serve.git.knownHosts", settings.Absolute(d.git.KnownHosts)},
 	}
 	// sudo and systemd drop the environment.
-	if cmp.Or(d.App.Flags.State, os.Getenv("PROVISION_STATE")) != "" {
+	if cmp.Or(d.Flags.State, os.Getenv("PROVISION_STATE")) != "" {
 		values = append(values, [2]string{"state", settings.Absolute(d.Config.State)})
 	}
 	if dir := d.ipxeDir(); dir != "" && (d.earlier == nil || os.Getenv("PROVISION_IPXE_DIR") != "") {
@@ -181,7 +181,7 @@ func (d *daemonSetup) ipxeDir() string {
 
 func (d *daemonSetup) write(text []byte) error {
 	if d.flags.out == "" {
-		return session.PrintDocument(d.Session.App, text)
+		return session.PrintDocument(d.App, text)
 	}
 	mode := fs.FileMode(0o644)
 	if info, err := os.Stat(d.ConfigFile()); err == nil { // it may have the URL of a chat

@@ -84,7 +84,7 @@ func (d *daemonSetup) describeOrigin(source []byte) (o generated.Origin, err err
 	if top == "" {
 		return o, nil
 	}
-	file, inventory := checkout.Resolved(d.ConfigFile()), d.App.Flags.Inventory != "" || os.Getenv("PROVISION_INVENTORY") != ""
+	file, inventory := checkout.Resolved(d.ConfigFile()), d.Flags.Inventory != "" || os.Getenv("PROVISION_INVENTORY") != ""
 	if o.Dir = here; checkout.Top(here) != top {
 		o.Dir, inventory = top, true
 	}

@@ -153,7 +153,7 @@ func addHardwareFaults(ctx context.Context, s *session.Session, report health.Re
 		return report
 	}
 
-	_, _ = s.Diagnose(ctx, session.Daemon{remote, remote}, report.Cluster) // otherwise the last reading counts
+	_, _ = s.Diagnose(ctx, session.Daemon{DaemonAPI: remote, Remote: remote}, report.Cluster) // otherwise the last reading counts
 
 	for _, f := range listFaults() {
 		if slices.ContainsFunc(report.Nodes, func(n health.Node) bool { return n.Node == f.Node }) {

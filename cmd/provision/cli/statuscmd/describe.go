@@ -188,7 +188,7 @@ func printDetail(w io.Writer, d api.NodeDetail) error {
 		session.PrintEnding(w, session.Alike[session.Ending]{Key: session.EndingOf(*r), Names: []string{d.Node}})
 	}
 	if stale := d.StaleEtcd; stale != nil {
-		session.PrintTroubles(w, []session.Trouble{{[]string{d.Node}, stale.Text(), stale.Remedy()}})
+		session.PrintTroubles(w, []session.Trouble{{Nodes: []string{d.Node}, Reason: stale.Text(), Hint: stale.Remedy()}})
 	}
 	return nil
 }

@@ -77,7 +77,7 @@ func showProbedHealth(ctx context.Context, s *session.Session, remote *client.Cl
 	const pause = 3 * time.Second
 	deadline := time.Now().Add(patience)
 	var report health.Report
-	d := session.Daemon{remote, remote}
+	d := session.Daemon{DaemonAPI: remote, Remote: remote}
 	c, err := s.Diagnose(ctx, d, s.Flags.Cluster)
 	if err != nil {
 		return err

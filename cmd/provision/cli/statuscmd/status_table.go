@@ -111,14 +111,14 @@ func printRemedies(w io.Writer, nodes []heldNode) {
 			name = n.Cluster + "/" + n.Name
 		}
 		if n.StaleEtcd != nil { // it replaces the hints of earlier jobs, such as a power-on
-			stale = append(stale, session.Trouble{[]string{name}, n.StaleEtcd.Text(), n.StaleEtcd.Remedy()})
+			stale = append(stale, session.Trouble{Nodes: []string{name}, Reason: n.StaleEtcd.Text(), Hint: n.StaleEtcd.Remedy()})
 			continue
 		}
 		if n.Health.Hint != "" && n.Hold == nil {
-			all = append(all, session.Trouble{[]string{name}, n.Health.Message, n.Health.Hint})
+			all = append(all, session.Trouble{Nodes: []string{name}, Reason: n.Health.Message, Hint: n.Health.Hint})
 		}
 		if n.Hint != "" {
-			all = append(all, session.Trouble{[]string{name}, cmp.Or(n.Cause, strings.ToLower(n.State)), n.Hint})
+			all = append(all, session.Trouble{Nodes: []string{name}, Reason: cmp.Or(n.Cause, strings.ToLower(n.State)), Hint: n.Hint})
 		}
 	}
 	session.PrintTroubles(w, append(stale, session.Gather(all)...))

@@ -30,7 +30,7 @@ func (u *Upgrade) ReachKubernetes(ctx context.Context, o *rollout.Options) error
 		return api.Invalid(err, "")
 	case err != nil:
 		o.Kubernetes = rollout.NoKubernetes(err)
-		return nil //nolint:nilerr // the plan reports it, with a hint
+		return nil // the plan reports it, with a hint
 	}
 	k := u.Upgrader(cluster)
 	u.API = k
