@@ -35,7 +35,9 @@ func TestOnlyAnAddressThatWasWaitedForInVainIsNotDialledAgain(t *testing.T) {
 				return dials, tc.err
 			}
 			if tc.remembers {
-				ctx = memo.RememberDials(ctx)
+				var end func()
+				ctx, end = memo.Share(ctx)
+				defer end()
 			}
 			for range 3 {
 				if _, err := memo.Dial(ctx, "192.0.2.1:50000", dial); !errors.Is(err, tc.err) {

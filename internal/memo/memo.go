@@ -1,4 +1,4 @@
-// Package memo caches the results of expensive work for a while, including attempts to connect.
+// Package memo caches the results of expensive work for a while, and what hosts have answered to one piece of work.
 package memo
 
 import (

@@ -83,7 +83,8 @@ func busyObstacle(busy *api.Error) api.Obstacle {
 // A command that is going to submit the job is refused here already if another state manages the cluster.
 func (jr *jobRunner) preview(ctx context.Context, cluster string, op operation) (busy *api.Error, err error) {
 	jr.leases.lookUpControllers(cluster) // beside the plan, so that a cluster that is down costs no time of its own
-	ctx = memo.RememberDials(ctx)
+	ctx, end := memo.Share(ctx)
+	defer end()
 	j := &job{op: op}
 	if j.planned, err = op.Plan(ctx); err != nil {
 		return nil, err

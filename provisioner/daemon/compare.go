@@ -66,7 +66,8 @@ type candidate struct {
 // All are of one generation, because a commit between two of them could change which one goes first.
 func (rc *reconciler) differences(ctx context.Context, g source.Generation, name string) (api.Comparison, []candidate) {
 	defer g.Pin()()
-	ctx = memo.RememberDials(ctx)
+	ctx, end := memo.Share(ctx)
+	defer end()
 	c := api.Comparison{Cluster: name, Time: time.Now().UTC(), Rollouts: []api.Rollout{}}
 	settings := rc.settings.get()
 	requests := cluster.Requests(g.Tree, name)

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/provisioner/kubernetes/operators"
 )
 
@@ -37,6 +38,11 @@ func (b Blocker) String() string { return fmt.Sprintf("%s (%s)", b.Pod, b.Why) }
 // DrainChecks returns the pods of each node that Drain with the same options could not evict now. It
 // changes nothing, and needs no more requests than for one node.
 func (c *Cluster) DrainChecks(ctx context.Context, o DrainOptions) (map[string][]Blocker, error) {
+	question := c.question(fmt.Sprintf("drains with %+v", o))
+	return memo.Ask(ctx, c.endpoint, question, func() (map[string][]Blocker, error) { return c.checkDrains(ctx, o) })
+}
+
+func (c *Cluster) checkDrains(ctx context.Context, o DrainOptions) (map[string][]Blocker, error) {
 	s, err := c.snapshotWithBudgets(ctx, "")
 	if err != nil {
 		return nil, err

@@ -17,6 +17,8 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/talos-provision/provision/internal/memo"
 )
 
 // manager is the name of this program in managedFields, and in the log of the API server.
@@ -30,7 +32,16 @@ type Cluster struct {
 	endpoint string
 	timeout  time.Duration // for a request, and for a change of a node with all its attempts
 	evicting *sync.Map     // a lock for each workload
+	identity memo.Key      // of its credentials
 }
+
+// question names a request whose answer the rest of a plan may use.
+type question struct {
+	request  string
+	identity memo.Key
+}
+
+func (c *Cluster) question(request string) question { return question{request, c.identity} }
 
 // Connect makes a Cluster from a kubeconfig. It sends nothing yet. The timeout is for each request, and
 // for a cordon with all its attempts. Errors never contain a part of the kubeconfig.
@@ -54,7 +65,10 @@ func connect(kubeconfig []byte, timeout time.Duration, adjust func(*rest.Config)
 	if err != nil {
 		return nil, fmt.Errorf("read the kubeconfig: %w", ErrKubeconfig)
 	}
-	return &Cluster{requests: requests, objects: dynamic.New(requests), client: cmp.Or(requests.Client, http.DefaultClient), endpoint: config.Host, timeout: timeout, evicting: new(sync.Map)}, nil
+	return &Cluster{
+		requests: requests, objects: dynamic.New(requests), client: cmp.Or(requests.Client, http.DefaultClient),
+		endpoint: config.Host, timeout: timeout, evicting: new(sync.Map), identity: memo.KeyOf(kubeconfig),
+	}, nil
 }
 
 // Endpoint returns the URL of the API, such as https://10.0.0.10:6443.

@@ -58,8 +58,8 @@ var nodeScenarios = []scenario{
 		}
 		nodes, err := l.cluster.Nodes(t.Context())
 		must(t, err)
-		nodes = slices.DeleteFunc(nodes, func(n kubernetes.Node) bool { return n.MachineID != "m-9" })
-		want := []kubernetes.Node{
+		nodes = slices.DeleteFunc(nodes, func(n workloads.KubernetesNode) bool { return n.MachineID != "m-9" })
+		want := []workloads.KubernetesNode{
 			{Name: "renamed-new", Addresses: []string{"10.0.9.1"}, Kubelet: "v1.36.3", MachineID: "m-9", SystemUUID: "u-9", BootID: "b-2", ProviderID: "talos://m-9", Labels: map[string]string{"zone": "a", "kubernetes.io/hostname": "renamed-new"}, Ready: true},
 			{Name: "renamed-old", Addresses: []string{"10.0.9.1"}, Kubelet: "v1.37.2", MachineID: "m-9", SystemUUID: "u-9", BootID: "b-1", Labels: map[string]string{"kubernetes.io/hostname": "renamed-old"}},
 		}
@@ -235,11 +235,11 @@ func TestACordonIsTriedForAsLongAsACallMayTake(t *testing.T) {
 }
 
 // seen returns a node from Cluster.Nodes.
-func (l lab) seen(t *testing.T, name string) kubernetes.Node {
+func (l lab) seen(t *testing.T, name string) workloads.KubernetesNode {
 	t.Helper()
 	nodes, err := l.cluster.Nodes(t.Context())
 	must(t, err)
-	at := slices.IndexFunc(nodes, func(n kubernetes.Node) bool { return n.Name == name })
+	at := slices.IndexFunc(nodes, func(n workloads.KubernetesNode) bool { return n.Name == name })
 	if at < 0 {
 		t.Fatalf("there is no node %s", name)
 	}

@@ -23,18 +23,7 @@ func (u Upgrader) Version(ctx context.Context) (string, error) { return u.Cluste
 
 // Nodes implements rollout.Kubernetes.
 func (u Upgrader) Nodes(ctx context.Context) ([]workloads.KubernetesNode, error) {
-	nodes, err := u.Cluster.Nodes(ctx)
-	if err != nil {
-		return nil, err
-	}
-	found := make([]workloads.KubernetesNode, 0, len(nodes))
-	for _, n := range nodes {
-		found = append(found, workloads.KubernetesNode{
-			Name: n.Name, Addresses: n.Addresses, Kubelet: n.Kubelet, Ready: n.Ready, Unschedulable: n.Unschedulable, Ours: n.Ours,
-			Labels: n.Labels, Taints: n.Taints,
-		})
-	}
-	return found, nil
+	return u.Cluster.Nodes(ctx)
 }
 
 // CheckDrains implements rollout.Kubernetes.

@@ -61,6 +61,18 @@ func (s Source) Read(n inventory.Node) (c Config, ok bool, err error) {
 	return c, len(parts) > 0 && err == nil, err
 }
 
+// IsControlPlane reports whether the config of a node makes it a control plane. A generated one follows the node's role, and so
+// is not rendered for that. known is false if the node has no config that can be read.
+func (s Source) IsControlPlane(n inventory.Node) (is, known bool) {
+	if n.GeneratesConfig() && n.MachineType() != "" {
+		return n.MachineType() == "controlplane", true
+	}
+
+	config, ok, _ := s.Read(n) // whoever needs the config reports the error
+
+	return ok && config.ControlPlane(), ok
+}
+
 // Fingerprint returns a text that changes when an edit of the inventory or its files changes the config of a node. A
 // command may print something new each time, so only its line counts. The text must not be logged.
 func (s Source) Fingerprint(n inventory.Node) (string, error) {

@@ -19,6 +19,7 @@ import (
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 
 	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/internal/memo"
 )
 
 // Access contains an administrator's credentials for a cluster's nodes, from one context of a
@@ -42,6 +43,7 @@ type Access struct {
 	issued     bool     // the client certificate is made from the secrets bundle
 	clientAuth bool     // the client certificate is valid for clients
 	hosts      []string // the context's endpoints and nodes
+	key        memo.Key // the same for all that a node treats alike
 
 	// secret returns the key and the authority. It is a function, because printers, encoders and
 	// comparisons never call one.
@@ -151,6 +153,7 @@ func newAccess(name string, section *clientconfig.Context) (*Access, error) {
 		Authority:  section.CA,
 		NotAfter:   certificate.Leaf.NotAfter,
 		hosts:      hostsOf(section),
+		key:        memo.KeyOf(section.CA, section.Crt),
 		clientAuth: forClients(certificate.Leaf),
 		secret:     func() (*tls.Certificate, *x509.CertPool) { return certificate, authority },
 	}, nil

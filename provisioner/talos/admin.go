@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/inventory/identity"
 )
 
@@ -11,9 +12,10 @@ import (
 // control plane.
 const defaultCallTimeout = 10 * time.Second
 
-// Admin calls configured nodes with the client certificate of their cluster. Each call opens its
-// own connection directly to the node, and never through another node or a virtual address
-// (siderolabs/talos#11830). An Admin is safe for concurrent use.
+// Admin calls configured nodes with the client certificate of their cluster. It connects
+// directly to the node, and never through another node or a virtual address (siderolabs/talos#11830).
+// Each call has its own connection, except for the reads of a memo.Share. An Admin is safe for
+// concurrent use.
 //
 // All methods may return these errors, for errors.Is: ErrInMaintenance, ErrWrongPKI,
 // ErrAccessExpired, ErrNotAuthorized, ErrNotSupported.
@@ -30,7 +32,7 @@ type Admin struct {
 	Confirm func(identity.Facts) error
 }
 
-// call opens a connection and passes it to do.
+// call passes a connection to do.
 func (a Admin) call(ctx context.Context, host string, do func(context.Context, *session) error) error {
 	return a.callWithin(ctx, a.timeout(), host, do)
 }
@@ -45,21 +47,22 @@ func (a Admin) timeout() time.Duration {
 func (a Admin) callWithin(ctx context.Context, timeout time.Duration, host string, do func(context.Context, *session) error) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	session, err := a.Access.dial(ctx, host, a.Port)
+	c, done, err := a.Access.shareSession(ctx, host, a.Port, func() (*session, error) { return a.Access.dial(ctx, host, a.Port) })
 	if err != nil {
 		return err
 	}
-	defer session.Close()
-	return do(ctx, session)
+	defer done()
+	return do(ctx, c)
 }
 
 // change is call for requests that change the node.
 func (a Admin) change(ctx context.Context, host string, do func(context.Context, *session) error) error {
-	return a.call(ctx, host, a.confirmed(host, do))
+	return a.changeWithin(ctx, a.timeout(), host, do)
 }
 
 // changeWithin is change with another timeout.
 func (a Admin) changeWithin(ctx context.Context, timeout time.Duration, host string, do func(context.Context, *session) error) error {
+	defer memo.Forget(ctx, host) // its earlier answers are outdated
 	return a.callWithin(ctx, timeout, host, a.confirmed(host, do))
 }
 

@@ -58,36 +58,42 @@ type ComponentSpec struct {
 // What does not run there, such as the API server of a worker or a proxy that is disabled, is not among
 // them. It takes a talosconfig with the role os:admin.
 func (a Admin) Components(ctx context.Context, host string) (map[Component]ComponentSpec, error) {
-	found := map[Component]ComponentSpec{}
-	err := a.call(ctx, host, func(ctx context.Context, c *session) error {
-		kubelet, err := safe.StateGetByID[*k8s.KubeletSpec](ctx, c.State(), k8s.KubeletID)
-		if err != nil {
-			return callError(ctx, "reading the kubelet's image", host, err)
-		}
-		found[Kubelet] = ComponentSpec{Image: kubelet.TypedSpec().Image, Args: kubelet.TypedSpec().Args, FeatureGates: featureGates(kubelet.TypedSpec().Config)}
-		for _, component := range []Component{APIServer, ControllerManager, Scheduler} {
-			pod, err := safe.StateGetByID[*k8s.StaticPod](ctx, c.State(), string(component))
-			if state.IsNotFoundError(err) {
-				continue
-			}
-			if err != nil {
-				return callError(ctx, "reading the static pod "+string(component), host, err)
-			}
-			if found[component], err = containerOf(pod.TypedSpec().Pod, component); err != nil {
-				return fmt.Errorf("reading the static pod %s of %s: %w", component, host, err)
-			}
-		}
-		if _, controlPlane := found[APIServer]; !controlPlane {
-			return nil // the proxy is the control planes' to start
-		}
-		cfg, _, err := parsedConfig(ctx, c, host)
-		if err != nil {
-			return err
-		}
-		addConfigured(found, cfg)
-		return nil
+	found, err := askOnce(ctx, a, host, "components", func(ctx context.Context, c *session) (map[Component]ComponentSpec, error) {
+		found := map[Component]ComponentSpec{}
+		return found, readComponents(ctx, c, host, found)
 	})
-	return found, err
+	own := map[Component]ComponentSpec{} // the caller may change it
+	maps.Copy(own, found)
+	return own, err
+}
+
+func readComponents(ctx context.Context, c *session, host string, found map[Component]ComponentSpec) error {
+	kubelet, err := safe.StateGetByID[*k8s.KubeletSpec](ctx, c.State(), k8s.KubeletID)
+	if err != nil {
+		return callError(ctx, "reading the kubelet's image", host, err)
+	}
+	found[Kubelet] = ComponentSpec{Image: kubelet.TypedSpec().Image, Args: kubelet.TypedSpec().Args, FeatureGates: featureGates(kubelet.TypedSpec().Config)}
+	for _, component := range []Component{APIServer, ControllerManager, Scheduler} {
+		pod, err := safe.StateGetByID[*k8s.StaticPod](ctx, c.State(), string(component))
+		if state.IsNotFoundError(err) {
+			continue
+		}
+		if err != nil {
+			return callError(ctx, "reading the static pod "+string(component), host, err)
+		}
+		if found[component], err = containerOf(pod.TypedSpec().Pod, component); err != nil {
+			return fmt.Errorf("reading the static pod %s of %s: %w", component, host, err)
+		}
+	}
+	if _, controlPlane := found[APIServer]; !controlPlane {
+		return nil // the proxy is the control planes' to start
+	}
+	cfg, _, err := parsedConfig(ctx, c, host)
+	if err != nil {
+		return err
+	}
+	addConfigured(found, cfg)
+	return nil
 }
 
 // addConfigured adds what only the machine config of a control plane tells.

@@ -17,16 +17,17 @@ import (
 //
 // It only reads. A dry run would stop the timer of a config that somebody tries.
 func (a Admin) Configs(ctx context.Context, host string) (active, stored []byte, err error) {
-	err = a.call(ctx, host, func(ctx context.Context, c *session) (err error) {
-		if active, err = readConfig(ctx, c); err != nil {
-			return callError(ctx, "reading the machine config", host, err)
+	type configs struct{ active, stored []byte }
+	both, err := askOnce(ctx, a, host, "configs", func(ctx context.Context, c *session) (both configs, err error) {
+		if both.active, err = readConfig(ctx, c); err != nil {
+			return both, callError(ctx, "reading the machine config", host, err)
 		}
-		if stored, err = readConfigByID(ctx, c, config.PersistentID); err != nil && !state.IsNotFoundError(err) {
-			return callError(ctx, "reading the stored machine config", host, err)
+		if both.stored, err = readConfigByID(ctx, c, config.PersistentID); err != nil && !state.IsNotFoundError(err) {
+			return both, callError(ctx, "reading the stored machine config", host, err)
 		}
-		return nil
+		return both, nil
 	})
-	return active, stored, err
+	return both.active, both.stored, err
 }
 
 // ApplyMode is how a running node takes a machine config. None of them reboots it.

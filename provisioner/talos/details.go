@@ -64,12 +64,9 @@ func (d Details) DroppedArgs() []string {
 // Details reads how a node was installed. It needs a talosconfig with the role os:admin, because
 // machine.install decides how the node can be upgraded. Otherwise the error is an ErrNotAuthorized.
 func (a Admin) Details(ctx context.Context, host string) (Details, error) {
-	var details Details
-	err := a.call(ctx, host, func(ctx context.Context, c *session) (err error) {
-		details, err = readDetails(ctx, c, host)
-		return err
+	return askOnce(ctx, a, host, "details", func(ctx context.Context, c *session) (Details, error) {
+		return readDetails(ctx, c, host)
 	})
-	return details, err
 }
 
 func readDetails(ctx context.Context, c *session, host string) (Details, error) {

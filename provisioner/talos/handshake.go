@@ -1,6 +1,7 @@
 package talos
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -23,8 +24,10 @@ type peer struct {
 	remote string
 	// wantsClientCertificate means that the server requested a certificate.
 	wantsClientCertificate bool
-	commonName             string
-	fingerprint            string
+	// isOffered means that it is a node of the cluster of an Offer, and has got the certificate.
+	isOffered   bool
+	commonName  string
+	fingerprint string
 }
 
 // maintenance reports whether the server is a Talos that waits for its config. In every version,
@@ -48,22 +51,28 @@ func connect(ctx context.Context, address string, patience time.Duration) (net.C
 	return conn, nil
 }
 
-// handshake makes the same TLS handshake as Talos (TLS 1.3, ALPN h2), without a client certificate.
-// patience limits the wait for the connection. The caller closes the connection.
+// handshake makes the same TLS handshake as Talos (TLS 1.3, ALPN h2), without a client certificate
+// unless there is an Offer. patience limits the wait for the connection. The caller closes the connection.
 func handshake(ctx context.Context, address string, patience time.Duration) (*tls.Conn, peer, error) {
 	conn, err := connect(ctx, address, patience)
 	if err != nil {
 		return nil, peer{}, err
 	}
 	seen := peer{remote: conn.RemoteAddr().String()}
+	var offered *tls.Certificate
 	client := tls.Client(conn, &tls.Config{
 		// There is nothing to verify, because a node in maintenance mode has its own authority.
 		InsecureSkipVerify: true,
 		MinVersion:         tls.VersionTLS13,
 		NextProtos:         []string{"h2"},
+		VerifyConnection: func(state tls.ConnectionState) error {
+			host, _, _ := net.SplitHostPort(address)
+			offered = offerOf(ctx).certificateFor(host, state.PeerCertificates)
+			return nil
+		},
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			seen.wantsClientCertificate = true
-			return &tls.Certificate{}, nil
+			seen.wantsClientCertificate, seen.isOffered = true, offered != nil
+			return cmp.Or(offered, &tls.Certificate{}), nil
 		},
 	})
 	if err := client.HandshakeContext(ctx); err != nil {

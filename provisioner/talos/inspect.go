@@ -27,11 +27,13 @@ const longestBootID = 128
 // Inspect reads everything about a node over one connection. It works with Talos 1.9 to 1.14.
 // Values that a version does not have stay empty, and are no error.
 func (a Admin) Inspect(ctx context.Context, host string) Running {
-	r := Running{Host: host}
-	r.conclude(a.call(ctx, host, func(ctx context.Context, c *session) error {
-		r.State, r.Certificates = Configured, a.Access.certificates()
-		return r.read(ctx, c)
-	}))
+	r, err := askOnce(ctx, a, host, "inspect", func(ctx context.Context, c *session) (Running, error) {
+		r := Running{Host: host, State: Configured, Certificates: a.Access.certificates()}
+		err := r.read(ctx, c)
+		return r, err
+	})
+	r.Host = host
+	r.conclude(err)
 	return r
 }
 

@@ -11,6 +11,8 @@ import (
 	pki "github.com/siderolabs/crypto/x509"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"github.com/siderolabs/talos/pkg/machinery/role"
+
+	"github.com/talos-provision/provision/internal/memo"
 )
 
 // issuedFor is how long a certificate that is made in memory is valid. It is valid for as long into the
@@ -30,7 +32,11 @@ func IssueAccess(cluster string, certificate, key []byte, hosts []string) (*Acce
 	var mu sync.Mutex
 	roles := client.Leaf.Subject.Organization
 	encoded := base64.StdEncoding.EncodeToString(certificate)
-	return &Access{Context: cluster, Authority: encoded, Endpoints: hosts, Roles: roles, NotAfter: issuer.NotAfter, issued: true, clientAuth: true, hosts: hosts, secret: func() (*tls.Certificate, *x509.CertPool) {
+	access := &Access{
+		Context: cluster, Authority: encoded, Endpoints: hosts, Roles: roles, NotAfter: issuer.NotAfter,
+		issued: true, clientAuth: true, hosts: hosts, key: memo.KeyOf(encoded),
+	}
+	access.secret = func() (*tls.Certificate, *x509.CertPool) {
 		mu.Lock()
 		defer mu.Unlock()
 		if time.Until(client.Leaf.NotAfter) < issuedFor/2 {
@@ -39,7 +45,8 @@ func IssueAccess(cluster string, certificate, key []byte, hosts []string) (*Acce
 			}
 		}
 		return client, authority
-	}}, nil
+	}
+	return access, nil
 }
 
 func issue(ca *pki.PEMEncodedCertificateAndKey) (*tls.Certificate, error) {
@@ -56,6 +63,7 @@ func (a *Access) Trusting(ca []byte) *Access {
 	_, own := a.secret()
 	both, wider := own.Clone(), *a
 	both.AppendCertsFromPEM(ca)
+	wider.key = memo.KeyOf(a.key[:], ca)
 	wider.secret = func() (*tls.Certificate, *x509.CertPool) {
 		certificate, _ := a.secret()
 		return certificate, both

@@ -10,15 +10,15 @@ import (
 // caller must not log it, and may only store it where the user asked for it (I9). On a worker, the
 // error is an ErrNotSupported.
 func (a Admin) Kubeconfig(ctx context.Context, host string) ([]byte, error) {
-	var kubeconfig []byte
-	err := a.call(ctx, host, func(ctx context.Context, c *session) (err error) {
-		if kubeconfig, err = c.Kubeconfig(ctx); err != nil {
-			return callError(ctx, "fetching the kubeconfig", host, err)
+	kubeconfig, err := askOnce(ctx, a, host, "kubeconfig", func(ctx context.Context, c *session) ([]byte, error) {
+		kubeconfig, err := c.Kubeconfig(ctx)
+		if err != nil {
+			return nil, callError(ctx, "fetching the kubeconfig", host, err)
 		}
 		if len(kubeconfig) == 0 {
-			return errors.New("is empty")
+			return nil, errors.New("is empty")
 		}
-		return nil
+		return kubeconfig, nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("kubeconfig: %w", err)

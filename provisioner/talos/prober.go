@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
+
+	"github.com/talos-provision/provision/internal/memo"
 )
 
 // defaultTimeout is generous for a LAN, where a handshake and a few small calls take milliseconds.
@@ -23,11 +25,19 @@ type Prober struct {
 }
 
 // Probe examines host, an IP address or a name, once. It uses a new connection and closes it,
-// because an open connection hangs for minutes after a kexec (siderolabs/talos#14242). It never
-// takes longer than Timeout.
+// because an open connection hangs for minutes after a kexec (siderolabs/talos#14242). Only a
+// memo.Share keeps it, after an Offer. It never takes longer than Timeout.
 func (p Prober) Probe(ctx context.Context, host string) Observation {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout())
 	defer cancel()
+	o, _ := memo.Ask(ctx, host, question{call: "probe", port: p.Port}, func() (Observation, error) {
+		o := p.probe(ctx, host)
+		return o, o.Err
+	})
+	return o
+}
+
+func (p Prober) probe(ctx context.Context, host string) Observation {
 	o, session := p.open(ctx, host)
 	if session == nil {
 		return o
@@ -53,6 +63,10 @@ func (p Prober) open(ctx context.Context, host string) (Observation, *session) {
 	}
 	o.CertCN, o.Fingerprint = seen.commonName, seen.fingerprint
 	switch {
+	case seen.isOffered:
+		offerOf(ctx).handOver(ctx, host, p.Port, conn)
+		o.State = Configured
+		return o, nil
 	case seen.wantsClientCertificate:
 		_ = conn.Close()
 		o.State = Configured

@@ -3,24 +3,20 @@ package talos
 import (
 	"context"
 	"errors"
-	"time"
 
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/inventory/identity"
 )
 
-// Vitals is the part of Running that a periodic probe needs.
-type Vitals struct {
-	Running
-	// Member is the status of a control plane's etcd member, unless MemberErr is set.
-	Member    MemberStatus
-	MemberErr error
-}
+// Vitals is the part of Inspect that a periodic probe needs: stage, version, identity, role, the Node's status and the failures,
+// and on a control plane also the etcd service, the static pods and the CAs. The MACs are only read if identified rejects the
+// serial and the UUID, because a node lists a link for each pod.
+func (a Admin) Vitals(ctx context.Context, host string, identified func(identity.Facts) bool) Running {
+	if memo.IsShared(ctx) { // the rest of the work needs the whole answer
+		return a.Inspect(ctx, host)
+	}
 
-// Vitals reads stage, version, identity, role, the Node's status and the failures over one connection, and on a control plane
-// also etcd, the static pods and the CAs. The MACs are only read if identified rejects the serial and the UUID, because a node lists a
-// link for each pod.
-func (a Admin) Vitals(ctx context.Context, host string, identified func(identity.Facts) bool) Vitals {
-	v := Vitals{Running: Running{Host: host}}
+	v := Running{Host: host}
 	v.conclude(a.call(ctx, host, func(ctx context.Context, c *session) (err error) {
 		v.State, v.Certificates = Configured, a.Access.certificates()
 		if err := v.readStatus(ctx, c); err != nil {
@@ -33,22 +29,16 @@ func (a Admin) Vitals(ctx context.Context, host string, identified func(identity
 		if err == nil && !identified(v.Facts) {
 			err = readIdentity(ctx, c, &v.Facts)
 		}
-		if err == nil && !v.ControlPlane() && !v.Ready {
+		if err == nil && !v.IsControlPlane() && !v.Ready {
 			_ = v.readServices(ctx, c) // they only explain what the status says
 		}
-		if err != nil || !v.ControlPlane() {
+		if err != nil || !v.IsControlPlane() {
 			return err
 		}
-		err = errors.Join(v.readServices(ctx, c), v.readStaticPods(ctx, c), v.readLimits(ctx, c))
-		// Without a quorum, etcd may not answer at all.
-		deadline, _ := ctx.Deadline()
-		brief, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
-		defer cancel()
-		v.Member, v.MemberErr = readMemberStatus(brief, c)
-		return err
+		return errors.Join(v.readServices(ctx, c), v.readStaticPods(ctx, c), v.readLimits(ctx, c))
 	}))
 	return v
 }
 
-// ControlPlane reports whether the node says that it is one.
-func (v Vitals) ControlPlane() bool { return v.Role == "controlplane" || v.Role == "init" }
+// IsControlPlane reports whether the node says that it is one.
+func (r Running) IsControlPlane() bool { return r.Role == "controlplane" || r.Role == "init" }

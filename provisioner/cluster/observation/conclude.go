@@ -224,6 +224,9 @@ func (o *Observer) roleOf(m *Machine) Role {
 
 // PlannedRole returns what the inventory says that a node is, by its machine config or else by its label.
 func (o *Observer) PlannedRole(n inventory.Node) Role {
+	if n.GeneratesConfig() { // the config follows the label, so it is not rendered for this
+		return parseRole(n.Labels[roleLabel])
+	}
 	config, has := o.Config(n)
 	switch {
 	case has && config.ControlPlane():

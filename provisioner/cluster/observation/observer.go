@@ -92,7 +92,8 @@ const parallel = 256
 // a serial on two boards identifies neither of them (I1). It fails only if ctx ends or the state cannot
 // be read.
 func (o *Observer) Observe(ctx context.Context, targets ...Target) ([]*Machine, error) {
-	ctx = memo.RememberDials(ctx)
+	ctx, end := memo.Share(ctx)
+	defer end()
 	observed := make([]*Machine, len(targets))
 	seen := make([][]sighting, len(targets))
 	err := each(ctx, targets, func(i int, t Target) (err error) {

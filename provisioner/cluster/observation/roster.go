@@ -113,7 +113,7 @@ func (o *Observer) roster(ctx context.Context, n inventory.Node) roster {
 		return roster{}
 	}
 	if time.Since(cache.read) >= rosterAge {
-		next := o.identify(ctx, n, o.listMembers(ctx, lister, o.seeds(n.Cluster, lister)), cache.roster)
+		next := o.identify(ctx, n, o.listMembers(ctx, n, lister, o.seeds(n.Cluster, lister)), cache.roster)
 		if ctx.Err() != nil {
 			return roster{}
 		}
@@ -143,10 +143,10 @@ func (o *Observer) seeds(cluster string, lister Admin) []string {
 }
 
 // listMembers joins the lists of all seeds that answer.
-func (o *Observer) listMembers(ctx context.Context, lister Admin, seeds []string) []member {
+func (o *Observer) listMembers(ctx context.Context, n inventory.Node, lister Admin, seeds []string) []member {
 	lists := make([][]talos.ClusterMember, len(seeds))
 	_ = each(ctx, seeds, func(i int, host string) error { // the caller looks at ctx
-		if o.Probe(ctx, host).State == talos.Configured { // it gives up sooner
+		if o.probe(ctx, n, host).State == talos.Configured { // it gives up sooner
 			lists[i], _ = lister.Members(ctx, host) // without an answer, the members stay unknown
 		}
 		return nil

@@ -2,12 +2,14 @@ package observation
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -43,7 +45,7 @@ func (o *Observer) ask(ctx context.Context, n inventory.Node, seen []sighting, h
 		}
 	}
 	_ = each(ctx, seen[before:], func(i int, s sighting) error { // Observe reports the end of ctx
-		if s.probe = o.Probe(ctx, s.host); s.probe.State == talos.Configured {
+		if s.probe = o.probe(ctx, n, s.host); s.probe.State == talos.Configured {
 			if admin := o.Admin(n); admin != nil {
 				s.running = o.inspect(ctx, admin, s.host)
 			}
@@ -54,11 +56,18 @@ func (o *Observer) ask(ctx context.Context, n inventory.Node, seen []sighting, h
 	return seen
 }
 
+// probe offers the credentials of a node's cluster, so that a configured node is asked over the probe's connection.
+func (o *Observer) probe(ctx context.Context, n inventory.Node, host string) talos.Observation {
+	client, _ := o.Admin(n).(talos.Admin) // a simulated one has no connections
+
+	return o.Probe(talos.Offer(ctx, client.Access), host)
+}
+
 // inspect is for a host that has just answered a probe, so a timeout is more likely the load of this host or of the network.
 func (o *Observer) inspect(ctx context.Context, admin Admin, host string) talos.Running {
 	running := admin.Inspect(ctx, host)
 	for try := 0; try < o.Retries && running.Unanswered() && ctx.Err() == nil; try++ {
-		memo.ForgetDials(ctx, host)
+		memo.Forget(ctx, host)
 		running = admin.Inspect(ctx, host)
 	}
 	return running
@@ -123,10 +132,21 @@ func (o *Observer) leaseOf(m *Machine) string {
 	if time.Since(o.leased) >= leaseAge {
 		o.leases, o.leased = o.Leases(), time.Now()
 	}
-	for _, mac := range slices.Concat([]string{m.Record.BootMAC}, m.Node.MACs, m.Facts.MACs, m.Known.Facts.MACs) {
-		if ips := o.leases[identity.NormalizeMAC(mac)]; len(ips) > 0 {
+	return FindLease(o.leases, m.Node, m.Record, m.Facts, m.Known.Facts)
+}
+
+// FindLease returns the latest address that our DHCP gave to a card of a node, or "". The card that it has booted from comes first.
+func FindLease(leases map[string][]netip.Addr, n inventory.Node, record store.Node, reported ...identity.Facts) string {
+	macs := slices.Concat([]string{record.BootMAC}, n.MACs)
+	for _, facts := range reported {
+		macs = append(macs, facts.MACs...)
+	}
+
+	for _, mac := range macs {
+		if ips := leases[identity.NormalizeMAC(mac)]; len(ips) > 0 {
 			return ips[0].String()
 		}
 	}
+
 	return ""
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
-	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -32,7 +32,7 @@ type Survey struct {
 	// Observed are the machines behind the cluster's files.
 	Observed []*observation.Machine
 	Known    *machines.Known
-	Objects  []kubernetes.Node
+	Objects  []workloads.KubernetesNode
 	Etcd     verdict.Etcd
 	Probe    func(ctx context.Context, host string) talos.Observation
 	// Accepts reports whether the Talos at a host accepts the credentials of a node's cluster.
@@ -50,8 +50,8 @@ type Member struct {
 	// MovedFile is nil unless its file is in another cluster now.
 	MovedFile *inventory.Node
 
-	object    kubernetes.Node // zero without a Node
-	etcd      uint64          // 0 without an etcd member
+	object    workloads.KubernetesNode // zero without a Node
+	etcd      uint64                   // 0 without an etcd member
 	addresses []string
 }
 
@@ -117,7 +117,7 @@ func (s Survey) withEtcdMembers(found []Member, files []file) []Member {
 		if s.Etcd.NodeOf(e.ID) != "" || slices.ContainsFunc(files, claims) {
 			continue
 		}
-		isObject := func(o kubernetes.Node) bool {
+		isObject := func(o workloads.KubernetesNode) bool {
 			return shortName(o.Name) == shortName(m.Name) || overlap(o.Addresses, m.addresses)
 		}
 		i := slices.IndexFunc(found, func(other Member) bool { return isObject(other.object) })

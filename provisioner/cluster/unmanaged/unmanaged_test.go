@@ -14,7 +14,7 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
-	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -37,7 +37,7 @@ type scene struct {
 func newScene() *scene {
 	s := &scene{Survey: Survey{
 		Cluster: "prod", Known: machines.New(nil, nil),
-		Objects: []kubernetes.Node{{Name: "cp", Ready: true}, {Name: "n2", Addresses: []string{address}, SystemUUID: uuid, Ready: true}},
+		Objects: []workloads.KubernetesNode{{Name: "cp", Ready: true}, {Name: "n2", Addresses: []string{address}, SystemUUID: uuid, Ready: true}},
 		Etcd: verdict.Etcd{
 			Members: []talos.Member{{ID: 1, Hostname: "cp"}},
 			Status:  map[string]verdict.EtcdStatus{"cp": {MemberStatus: talos.MemberStatus{MemberID: 1, Leader: 1}}},

@@ -8,6 +8,8 @@ import (
 
 	"github.com/talos-provision/provision/bmc/bmcreport"
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -45,10 +47,22 @@ type Object struct {
 	Ready     bool
 	// Pressure has the pressure conditions that are true.
 	Pressure []string
-	// Cordoned means that it has a cordon of ours.
-	Cordoned bool
+	// Cordoned means that it has a cordon of ours, and ForeignCordon one of somebody else.
+	Cordoned, ForeignCordon bool
 	// HasPodCIDR is about spec.podCIDR, and NetworkUp means that a CNI has set the condition NetworkUnavailable to false.
 	HasPodCIDR, NetworkUp bool
+}
+
+// ObjectOf returns what the rules need of a Node, or nil for nil.
+func ObjectOf(n *workloads.KubernetesNode) *Object {
+	if n == nil {
+		return nil
+	}
+
+	return &Object{
+		Name: n.Name, Addresses: n.Addresses, Ready: n.Ready, Pressure: n.Pressure, HasPodCIDR: n.HasPodCIDR, NetworkUp: n.NetworkUp,
+		Cordoned: n.Ours, ForeignCordon: n.Unschedulable && !n.Ours,
+	}
 }
 
 func (n Node) answers() bool { return n.Talos.Reached && n.Talos.Err == nil }
@@ -207,4 +221,20 @@ func (n Node) findPressure() (found []Finding) {
 		found = append(found, find(Pressure, n.Name, "its Node object %s has the condition %s", n.Object.Name, condition).about(condition))
 	}
 	return found
+}
+
+// findCordons also names that of somebody else, which keeps Talos' own check from passing, and may keep a pod from its local volume.
+func (n Node) findCordons() []Finding {
+	switch {
+	case n.Object == nil:
+	case n.Object.Cordoned:
+		return []Finding{find(Cordoned, n.Name, "it is cordoned by provision").about(n.Name)}
+	case n.Object.ForeignCordon && n.answers():
+		f := find(ForeignCordon, n.Name, "somebody else has cordoned it")
+		f.Hint = "when it may run pods again, run " + wording.InlineCommand("kubectl", "uncordon", n.Object.Name)
+
+		return []Finding{f}
+	}
+
+	return nil
 }

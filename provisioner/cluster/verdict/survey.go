@@ -44,11 +44,6 @@ func SurveyEtcd(ctx context.Context, nodes []EtcdNode, parallel int, timeout tim
 		})
 	}
 	_ = group.Wait() // the functions return no error
-	return CompleteEtcd(ctx, nodes, views, timeout)
-}
-
-// CompleteEtcd adds the members and alarms to the views that a caller has read itself.
-func CompleteEtcd(ctx context.Context, nodes []EtcdNode, views map[string]EtcdStatus, timeout time.Duration) Etcd {
 	etcd := Etcd{Status: views, Err: errors.New("no control plane reports the status of its etcd")}
 	for _, n := range nodes {
 		if etcd.Status[n.Name].Err != nil {

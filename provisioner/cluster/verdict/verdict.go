@@ -1,5 +1,5 @@
-// Package verdict judges the health of a running cluster (I23). The probes, the gates of a rollout, the repair and
-// `cluster health` each fill in an Observation. Only `cluster health` adds warnings of its own. Drift is no part of health.
+// Package verdict judges the health of a running cluster (I23). Package sweep collects the facts, for the probes, the gates of a
+// rollout and `cluster health`. Drift is no part of health.
 package verdict
 
 import (
@@ -99,6 +99,9 @@ var meanings = map[Code]struct {
 	Cordoned:      {Healthy, advice.Format("if no job is changing it, %s continues the stopped one, or uncordons it", advice.Resume.OnCluster())},
 	Unbooted:      {Healthy, advice.Format("unless a rollout is about to reboot it, %s", DiscardHint)},
 
+	ForeignCordon:   {Healthy, nil}, // the remedy names its Node
+	StorageDegraded: {Healthy, advice.Text("wait until the storage has recovered, or repair it, before a job drains a node")},
+
 	HardwareFault: {Healthy, PartsHint},
 	BMCKey:        {Healthy, pinHint},
 	VolumeFailed:  {Healthy, advice.Format("pods that use it cannot start: check its disk and its selector; %s has the details", advice.Talosctl("get", "volumestatus", "-o", "yaml"))},
@@ -173,6 +176,8 @@ type Observation struct {
 	Nodes   []Node
 	Etcd    Etcd
 	Network Network
+	// StorageFaults says what the storage operators report as degraded, or is "".
+	StorageFaults string
 	// Listed means that the Kubernetes API has listed the Nodes. Otherwise each Talos reports on its own Node.
 	Listed bool
 	// Partial means that the cluster may have control planes that were not observed.
@@ -207,10 +212,7 @@ func Judge(o Observation) Verdict {
 		installed[n.Name] = n.Installed
 		n.Installed = n.Installed || allReject
 		v.Findings = append(v.Findings, n.findings(o.Cluster, o.Listed, apiDown)...)
-		v.Findings = append(v.Findings, slices.Concat(n.findHardwareFaults(), n.findUnknownKey(), n.findFailedVolumes())...)
-		if n.Object != nil && n.Object.Cordoned {
-			v.Findings = append(v.Findings, find(Cordoned, n.Name, "it is cordoned by provision").about(n.Name))
-		}
+		v.Findings = append(v.Findings, slices.Concat(n.findHardwareFaults(), n.findUnknownKey(), n.findFailedVolumes(), n.findCordons())...)
 		if !n.answers() { // that says it all
 			etcd = slices.DeleteFunc(etcd, func(f Finding) bool { return f.Node == n.Name })
 		}
@@ -218,7 +220,7 @@ func Judge(o Observation) Verdict {
 	if !slices.ContainsFunc(o.Nodes, func(n Node) bool { return n.ControlPlane && n.answers() }) {
 		etcd = nil
 	}
-	v.Findings = slices.Concat(v.Findings, o.withRemedies(etcd), o.podCIDRFindings(), o.networkFindings(), o.Warnings(), o.rotationFindings())
+	v.Findings = slices.Concat(v.Findings, o.withRemedies(etcd), o.podCIDRFindings(), o.networkFindings(), o.Warnings(), o.rotationFindings(), o.storageFindings())
 	for i, f := range v.Findings {
 		f.Hint = Advise(f, advice.Subject{Cluster: o.Cluster, Node: f.Node, Host: hosts[f.Node]})
 		if f.Code == BMCKey {
@@ -247,6 +249,15 @@ func StatusOf(found []Finding) Status {
 
 // Warnings returns what will make the cluster unhealthy unless somebody acts, and the certificates that have expired.
 func (o Observation) Warnings() []Finding { return append(o.sizeFindings(), o.expiryFindings()...) }
+
+// storageFindings shows what a rollout would wait for. It is only a warning, because the nodes themselves are healthy.
+func (o Observation) storageFindings() []Finding {
+	if o.StorageFaults == "" {
+		return nil
+	}
+
+	return []Finding{find(StorageDegraded, "", "%s", o.StorageFaults)}
+}
 
 func (o Observation) controlPlanes() (names []string) {
 	for _, n := range o.Nodes {

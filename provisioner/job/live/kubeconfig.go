@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/state/machines"
 )
 
@@ -29,7 +30,7 @@ func (c *Cluster) checkKubeconfigFile(ctx context.Context, api *kubernetes.Clust
 
 	for _, member := range c.Members() {
 		machine := known.Find(member, identity.Facts{})
-		if slices.ContainsFunc(objects, func(o kubernetes.Node) bool { return mayBeNodeOf(o, member, machine) }) {
+		if slices.ContainsFunc(objects, func(o workloads.KubernetesNode) bool { return mayBeNodeOf(o, member, machine) }) {
 			return nil
 		}
 	}
@@ -39,7 +40,7 @@ func (c *Cluster) checkKubeconfigFile(ctx context.Context, api *kubernetes.Clust
 }
 
 // mayBeNodeOf only goes by the name if nothing else can be compared, because two clusters often have the same names.
-func mayBeNodeOf(object kubernetes.Node, member inventory.Node, machine machines.Found) bool {
+func mayBeNodeOf(object workloads.KubernetesNode, member inventory.Node, machine machines.Found) bool {
 	if slices.Contains(object.Addresses, member.IP) || slices.Contains(object.Addresses, machine.Address) {
 		return true
 	}

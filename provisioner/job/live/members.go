@@ -138,11 +138,11 @@ func (c *Cluster) LikelyControlPlanes() []inventory.Node {
 	configs := machineconfig.Source{Inventory: c.Inventory}
 	for _, n := range c.Members() {
 		m := c.Machine(n)
-		switch config, ok, err := configs.Read(n); {
-		case n.IP == "", m != nil && !m.Member(), err == nil && ok && !config.ControlPlane():
+		switch isControlPlane, isKnown := configs.IsControlPlane(n); {
+		case n.IP == "", m != nil && !m.Member(), isKnown && !isControlPlane:
 		case m != nil && !m.RunsConfig():
 			silent = append(silent, n)
-		case err != nil || !ok:
+		case !isKnown:
 			unknown = append(unknown, n)
 		default:
 			sure = append(sure, n)

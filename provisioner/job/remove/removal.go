@@ -110,7 +110,8 @@ func NewRemoval(ctx context.Context, o cluster.Options, request api.RemovalReque
 
 // Plan looks at the node and its cluster, and changes nothing.
 func (r *Removal) Plan(ctx context.Context) (RemovalPlan, error) {
-	ctx = memo.RememberDials(ctx)
+	ctx, end := memo.Share(ctx)
+	defer end()
 	if err := r.reach(ctx); err != nil {
 		return RemovalPlan{}, err
 	}
@@ -197,7 +198,8 @@ func (s situation) container() bool { return s.Running.Container || s.Node.NodeI
 
 // look observes the machine, and asks Kubernetes about the node.
 func (r *Removal) look(ctx context.Context) (s situation, err error) {
-	ctx = memo.RememberDials(ctx) // each step observes the machine again
+	ctx, end := memo.Share(ctx) // each step observes the machine again
+	defer end()
 	if s.Machine, err = r.live.Observe(ctx, observation.Target{Node: r.node, BMC: r.live.AskBMC, Loss: true, Trusts: func(store.Node) bool { return true }}); err != nil {
 		return s, err
 	}

@@ -107,7 +107,8 @@ const (
 
 // Plan verifies the snapshot and observes the control planes. It changes nothing.
 func (r *Restore) Plan(ctx context.Context) (plan api.RestorePlan, err error) {
-	ctx = memo.RememberDials(ctx)
+	ctx, end := memo.Share(ctx)
+	defer end()
 	r.planned, r.keys = false, backup.NewKeyring(r.cluster, string(r.Request.Identities))
 	if r.record, err = clusters.LoadRestore(r.cluster.Registry(), r.Request.Cluster); err != nil {
 		return plan, err

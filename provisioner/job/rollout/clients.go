@@ -14,7 +14,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// Talos is the Talos API of all nodes. Each call opens its own connection, straight to the node. The errors are those
+// Talos is the Talos API of all nodes. Each call goes straight to the node. The errors are those
 // of package talos.
 type Talos interface {
 	verdict.EtcdAPI

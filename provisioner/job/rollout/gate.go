@@ -206,7 +206,9 @@ func (n *node) surveyEtcdNow(ctx context.Context) (verdict.Etcd, []finding.Findi
 		}
 	}
 	r.rememberRoles(s.Machines)
-	s.Etcd = r.surveyEtcd(ctx, s)
+	c := r.newSweep(members)
+	c.ReadEtcd(ctx)
+	s.Etcd = c.Etcd
 	if n.record.Disruption == DisruptionTrial && r.hasApproved(n.record.Node, n.record.UUID, approval.QuorumRepair) {
 		return s.Etcd, nil, nil
 	}

@@ -26,9 +26,7 @@ func (s Survey) observation() verdict.Observation {
 
 func (m Machine) observed() verdict.Node {
 	n := verdict.Node{Name: m.Name, ControlPlane: m.Running.Role == ControlPlane, Installed: m.Installed, Fallback: m.FallbackHint, Talos: m.Running, Boot: m.Boot}
-	if n.Talos.Host = m.Host; m.Kubernetes != nil {
-		n.Object = &verdict.Object{Name: m.Kubernetes.Name, Addresses: m.Kubernetes.Addresses, Ready: m.Kubernetes.Ready}
-	}
+	n.Talos.Host, n.Object = m.Host, verdict.ObjectOf(m.Kubernetes)
 	return n
 }
 

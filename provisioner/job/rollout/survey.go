@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/talos-provision/provision/provisioner/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/cluster/sweep"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -21,23 +18,47 @@ func (r *Runner) Survey(ctx context.Context) (Survey, error) {
 		return Survey{}, fmt.Errorf("list the nodes of %s: %w", r.o.Cluster, err)
 	}
 	s := Survey{Machines: make([]Machine, len(members))}
-	var group errgroup.Group
-	group.SetLimit(r.o.Parallel)
-	for i, m := range members {
-		group.Go(func() error {
-			s.Machines[i] = r.surveyNode(ctx, m)
-			return nil
+	c := r.newSweep(members)
+	for i, m := range c.Members {
+		m.Read = func(ctx context.Context, _ string) talos.Running {
+			s.Machines[i] = r.surveyNode(ctx, members[i])
+			return s.Machines[i].Running
+		}
+	}
+	c.Sweep(ctx, sweep.Options{})
+	r.rememberRoles(s.Machines)
+	s.Etcd = c.Etcd
+	if !r.o.NoDrain {
+		r.addKubernetes(ctx, &s, c)
+	}
+	return s, ctx.Err()
+}
+
+// newSweep takes the roles from earlier surveys, because a control plane must also count while it is unavailable.
+func (r *Runner) newSweep(members []Member) *sweep.Cluster {
+	c := &sweep.Cluster{Name: r.o.Cluster, Timeout: r.o.Timeouts.Call, Turns: make(chan struct{}, r.o.Parallel), ListNodes: r.listNodes}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	for _, m := range members {
+		c.Members = append(c.Members, &sweep.Member{
+			Name: m.Name, Host: m.Host, IsLocated: true, ControlPlane: r.roles[m.Name] == ControlPlane, Talos: r.o.Talos,
 		})
 	}
-	group.Go(func() error {
-		r.surveyKubernetes(ctx, &s)
-		return nil
-	})
-	_ = group.Wait() // the functions return no error
-	r.rememberRoles(s.Machines)
-	s.Etcd = r.surveyEtcd(ctx, s)
-	r.matchNodeObjects(ctx, &s)
-	return s, ctx.Err()
+
+	return c
+}
+
+func (r *Runner) listNodes(ctx context.Context) ([]workloads.KubernetesNode, error) {
+	if r.o.NoDrain {
+		return nil, nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
+	defer cancel()
+
+	return r.o.Kubernetes.Nodes(ctx)
 }
 
 // surveyNode asks one node.
@@ -77,55 +98,26 @@ func (r *Runner) rememberRoles(machines []Machine) {
 	r.roles = roles
 }
 
-// surveyEtcd asks the control planes of a survey about etcd.
-func (r *Runner) surveyEtcd(ctx context.Context, s Survey) verdict.Etcd {
-	var controlPlanes []verdict.EtcdNode
-	for _, m := range s.Machines {
-		if m.Running.Role == ControlPlane {
-			controlPlanes = append(controlPlanes, verdict.EtcdNode{Name: m.Name, Host: m.Host, API: r.o.Talos})
-		}
-	}
-	return verdict.SurveyEtcd(ctx, controlPlanes, r.o.Parallel, r.o.Timeouts.Call)
-}
+// addKubernetes gives each machine its Node object, and adds what only a rollout needs: the version, and what blocks a drain.
+func (r *Runner) addKubernetes(ctx context.Context, s *Survey, c *sweep.Cluster) {
+	ctx, cancel := context.WithTimeout(ctx, 2*r.o.Timeouts.Call)
+	defer cancel()
 
-// surveyKubernetes reads the version and the Node objects. matchNodeObjects assigns the latter to the machines.
-func (r *Runner) surveyKubernetes(ctx context.Context, s *Survey) {
-	if r.o.NoDrain {
+	if s.KubernetesErr = c.NodesErr; s.KubernetesErr == nil {
+		s.Kubernetes, s.KubernetesErr = r.o.Kubernetes.Version(ctx)
+	}
+	if s.KubernetesErr != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
-	defer cancel()
-	s.Kubernetes, s.KubernetesErr = r.o.Kubernetes.Version(ctx)
-	if s.KubernetesErr == nil {
-		s.Strangers, s.KubernetesErr = r.o.Kubernetes.Nodes(ctx)
-	}
-}
 
-// matchNodeObjects gives each machine its Node object. The node itself may report the name of the object. Otherwise
-// it is the one with the node's address. The remaining objects are strangers.
-func (r *Runner) matchNodeObjects(ctx context.Context, s *Survey) {
-	if r.o.NoDrain || s.KubernetesErr != nil {
-		s.Strangers = nil
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
-	defer cancel()
 	var budgets, unevictable map[string][]string
 	budgets, unevictable, s.KubernetesErr = r.drains.read(ctx, r.o.Kubernetes)
-	matches := []func(Machine, workloads.KubernetesNode) bool{
-		func(m Machine, k workloads.KubernetesNode) bool { return m.Running.Kubernetes.Name == k.Name },
-		func(m Machine, k workloads.KubernetesNode) bool { return slices.Contains(k.Addresses, m.Host) },
-	}
-	for _, match := range matches {
-		for i := range s.Machines {
-			m := &s.Machines[i]
-			at := slices.IndexFunc(s.Strangers, func(k workloads.KubernetesNode) bool { return m.Kubernetes == nil && match(*m, k) })
-			if at < 0 {
-				continue
-			}
-			k := s.Strangers[at]
-			m.Kubernetes, m.Budgets, m.Unevictable = &k, budgets[k.Name], unevictable[k.Name]
-			s.Strangers = slices.Delete(s.Strangers, at, at+1)
+	s.Strangers = c.Strangers
+
+	for i, m := range c.Members {
+		if m.Object != nil {
+			machine := &s.Machines[i]
+			machine.Kubernetes, machine.Budgets, machine.Unevictable = m.Object, budgets[m.Object.Name], unevictable[m.Object.Name]
 		}
 	}
 }

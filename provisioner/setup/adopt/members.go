@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -206,7 +207,7 @@ func (r Reader) firstControlPlane(ctx context.Context) (*member, []talos.Cluster
 	return nil, nil, fmt.Errorf("no control plane can be read with the talosconfig: %w\nIts endpoints are contacted on port 50000. If they are forwarded ports, as for Docker, pass a control plane address with --members", cmp.Or(ctx.Err(), errors.Join(failures...)))
 }
 
-func (r Reader) kubernetesNodes(ctx context.Context, host string) ([]kubernetes.Node, error) {
+func (r Reader) kubernetesNodes(ctx context.Context, host string) ([]workloads.KubernetesNode, error) {
 	r.Progress("listing the Kubernetes nodes")
 	kubeconfig, err := r.Admin.Kubeconfig(ctx, host)
 	if err != nil {

@@ -16,9 +16,9 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
+	"github.com/talos-provision/provision/provisioner/cluster/sweep"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/job/live"
-	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/state/machines"
@@ -71,11 +71,12 @@ type Cluster struct {
 	checkedBy string
 	// peers is the whole inventory, and omitted are the cluster's nodes that it was not opened with.
 	peers, omitted []inventory.Node
+	// swept has the members of the last observation.
+	swept *sweep.Cluster
 	// objects lists the Nodes at most once after each observation.
-	objects func() map[string]kubernetes.Node
-	// connection and restarted also ask only once.
-	connection func() *connection
-	restarted  func(workloads.Restart) bool
+	objects func() map[string]workloads.KubernetesNode
+	// restarted also asks only once.
+	restarted func(workloads.Restart) bool
 	// seen and verdict are the results of the last Inspect.
 	seen      verdict.Observation
 	verdict   verdict.Verdict
@@ -110,11 +111,11 @@ func (r *Cluster) observe(ctx context.Context) error {
 		}
 	}
 	r.nodes = slices.DeleteFunc(r.nodes, func(n member) bool { return n.machine != nil && !n.machine.Member() })
-	r.connection = sync.OnceValue(func() *connection { return r.connect(ctx) })
+	r.swept = r.newSweep()
 	r.restarted = pending.CacheRestarted(func(restart workloads.Restart) bool {
-		return r.connection() != nil && r.connection().api.HasRestarted(ctx, restart)
+		return r.objects() != nil && r.swept.API.HasRestarted(ctx, restart)
 	})
-	r.objects = sync.OnceValue(func() map[string]kubernetes.Node { return r.listNodes(ctx) })
+	r.objects = sync.OnceValue(func() map[string]workloads.KubernetesNode { return r.indexNodes(ctx) })
 	return err
 }
 
@@ -239,9 +240,10 @@ func (r *Cluster) Kubeconfig(ctx context.Context) (config []byte, err error) {
 			return nil, err
 		}
 	}
-	err = r.askControlPlane(ctx, func(host string) (err error) {
-		config, err = r.admin.Kubeconfig(ctx, host)
-		return err
-	})
-	return config, err
+	hosts, err := r.controlPlanes()
+	if err != nil {
+		return nil, err
+	}
+	config, _, err = sweep.FetchKubeconfig(ctx, r.listIssuers(hosts))
+	return config, cmp.Or(ctx.Err(), err)
 }

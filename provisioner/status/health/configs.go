@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machineconfig/derive"
 )
@@ -17,6 +18,8 @@ type RunningConfig struct {
 
 // RunningConfigs reads the configs of the control planes. Of the other members, it only returns those that it cannot log in to.
 func (r *Cluster) RunningConfigs(ctx context.Context) ([]RunningConfig, error) {
+	ctx, end := memo.Share(ctx)
+	defer end()
 	if err := r.observe(ctx); err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/machineconfig/compare"
 	"github.com/talos-provision/provision/provisioner/state/pending"
@@ -43,6 +44,8 @@ func (d ConfigDiff) String() string {
 // Diff compares the machine config of each member that has one in the inventory. progress gets how many
 // are done, from several goroutines.
 func (r *Cluster) Diff(ctx context.Context, progress func()) ([]ConfigDiff, error) {
+	ctx, end := memo.Share(ctx)
+	defer end()
 	if err := r.observe(ctx); err != nil {
 		return nil, err
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/job/live"
-	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -24,7 +24,9 @@ func (a componentAdmin) Components(_ context.Context, host string) (map[talos.Co
 func TestANodeRunsTheKubernetesOfItsOldestComponent(t *testing.T) {
 	t.Parallel()
 	r := threeNodes(componentAdmin{apiServers: map[string]string{"10.0.0.1": ":v1.36.4", "10.0.0.2": ":v1.37.1"}})
-	r.objects = func() map[string]kubernetes.Node { return map[string]kubernetes.Node{"c": {Kubelet: "v1.36.0"}} }
+	r.objects = func() map[string]workloads.KubernetesNode {
+		return map[string]workloads.KubernetesNode{"c": {Kubelet: "v1.36.0"}}
+	}
 	for i := range r.nodes {
 		r.nodes[i].KubernetesVersion = "1.37.1"
 		r.seen.Nodes = append(r.seen.Nodes, verdict.Node{Talos: talos.Running{Reached: r.nodes[i].IP != "", Kubernetes: talos.Node{Name: r.nodes[i].Name}}})

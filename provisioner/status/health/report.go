@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -107,10 +108,12 @@ func (r *Cluster) Check(ctx context.Context, timeout time.Duration, progress fun
 
 // Inspect asks all members of the cluster, judges its health, and compares each member with the inventory.
 func (r *Cluster) Inspect(ctx context.Context) []Node {
+	ctx, end := memo.Share(ctx)
+	defer end()
 	err := r.observe(ctx)
 	r.seen = r.observeCluster(ctx)
 	r.verdict, r.unmanaged = verdict.Judge(r.seen), nil
-	r.verdict.Findings = slices.Concat(r.verdict.Findings, r.findForeignCordons(), r.findStorageWarnings(ctx), r.seen.FindBIOSDifferences())
+	r.verdict.Findings = append(r.verdict.Findings, r.seen.FindBIOSDifferences()...)
 	if err == nil {
 		r.unmanaged = r.findUnmanaged(ctx)
 	}
@@ -120,10 +123,11 @@ func (r *Cluster) Inspect(ctx context.Context) []Node {
 	for i, n := range r.nodes {
 		h := Node{Config: diffs[i], Node: n.Name, Host: n.address(), WantedVersion: n.TalosVersion, WantedSchematic: n.SchematicID}
 		seen := r.seen.Nodes[i]
-		if !seen.Talos.Reached {
+		isReached := seen.Talos.Reached || seen.Foreign != ""
+		if !isReached {
 			r.explainAbsence(n, err)
 		}
-		if h.describe(seen, r.verdict.Findings); seen.Talos.Reached {
+		if h.describe(seen, r.verdict.Findings); isReached {
 			h.compareMachine(n)
 			h.differ("Kubernetes", kubernetes[i], wantedKubernetes(n))
 		}

@@ -29,7 +29,7 @@ type told struct {
 }
 
 // mark has a colon, which no cluster may have, so it differs from the marks of nodes.
-func (p *Prober) mark(c *cluster) string { return "health:" + p.Site + ":" + c.name }
+func (p *Prober) mark(c *cluster) string { return "health:" + p.Site + ":" + c.Name }
 
 func (p *Prober) loadLedgers() error {
 	marks := sync.OnceValues(p.Store.Marks)
@@ -136,7 +136,7 @@ func (n *node) findHardwareNews() (string, *store.Event) {
 // event leaves the node in the state of its last job.
 func (n *node) event(message string) *store.Event {
 	e := healthEvent(n.Cluster, message, n.health)
-	e.Node, e.State, e.Previous = n.Name, n.record.State, n.record.State
+	e.Node, e.State, e.Previous = n.Name, n.Record.State, n.Record.State
 	return e
 }
 
@@ -146,10 +146,10 @@ func (c *cluster) news() (told, *store.Event) {
 	switch blind := slices.ContainsFunc(c.nodes, func(n *node) bool { return n.health.Reason == reasonNoNetwork }); {
 	case blind && before.Status == "":
 		h := healthFor(reasonNoNetwork, "")
-		h.Hint = reasons[reasonNoNetwork].hint.For(advice.Subject{Cluster: c.name})
-		return told{Status: lifecycle.HealthUnknown, Since: time.Now().UTC()}, healthEvent(c.name, "the health of its nodes is unknown", h)
-	case before.Status != "" && slices.ContainsFunc(c.nodes, (*node).answers):
-		return told{}, healthEvent(c.name, "its nodes are reachable again", healthFor("", ""))
+		h.Hint = reasons[reasonNoNetwork].hint.For(advice.Subject{Cluster: c.Name})
+		return told{Status: lifecycle.HealthUnknown, Since: time.Now().UTC()}, healthEvent(c.Name, "the health of its nodes is unknown", h)
+	case before.Status != "" && slices.ContainsFunc(c.nodes, (*node).Answers):
+		return told{}, healthEvent(c.Name, "its nodes are reachable again", healthFor("", ""))
 	}
 	return before, nil
 }

@@ -17,12 +17,12 @@ import (
 // quickSite is a site whose silent nodes refuse at once, so that a sweep takes only the time of its own work.
 type quickSite struct{ *site }
 
-func (s quickSite) Vitals(_ context.Context, host string, _ func(identity.Facts) bool) talos.Vitals {
+func (s quickSite) Vitals(_ context.Context, host string, _ func(identity.Facts) bool) talos.Running {
 	if v, answers := s.answers[host]; answers {
-		return v
+		return v.Running
 	}
 
-	return talos.Vitals{Running: talos.Running{Host: host, State: talos.Unreachable}}
+	return talos.Running{Host: host, State: talos.Unreachable}
 }
 
 func BenchmarkSweepOf1000NodesWith50Off(b *testing.B) {
@@ -32,7 +32,7 @@ func BenchmarkSweepOf1000NodesWith50Off(b *testing.B) {
 	}
 	defer func() { _ = state.Close() }()
 
-	s := &site{state: state, answers: map[string]talos.Vitals{}}
+	s := &site{state: state, answers: map[string]vitals{}}
 	for i := range 1000 {
 		n := inventory.Node{Cluster: "prod", Name: fmt.Sprint("n", i), IP: fmt.Sprintf("10.0.%d.%d", i/250, i%250+1)}
 		n.UUID = fmt.Sprintf("7a1e0000-1234-4000-8000-0cc47a%06x", i+1)

@@ -9,7 +9,7 @@ import (
 
 func TestTheVerdictOfASweepQuotesAnAPIServerThatCrashes(t *testing.T) {
 	withSite(t, 2, func(s *site) {
-		s.change(0, func(v *talos.Vitals) { v.UnreadyPods = []talos.Component{talos.APIServer} })
+		s.change(0, func(v *vitals) { v.UnreadyPods = []talos.Component{talos.APIServer} })
 		s.sweeps(1)
 
 		if found := s.clusters[0].Findings; len(found) == 0 || !strings.Contains(found[0].Text, apiServerError) {

@@ -21,13 +21,13 @@ import (
 // This file turns the results of a sweep into the facts of a diagnosis.
 
 func (n *node) describeMachine(power reading) api.MachineFacts {
-	m := api.MachineFacts{ControlPlane: n.controlPlane, Install: n.Install, BMC: n.BMC.Address, Starting: power.isStarting()}
+	m := api.MachineFacts{ControlPlane: n.ControlPlane, Install: n.Install, BMC: n.BMC.Address, Starting: power.isStarting()}
 	m.Pinned = n.BMC.Fingerprint != ""
 	m.BMCKey = describeUnknownKey(n.BMC, power.err)
-	m.NeverReady = n.known.Installing != nil
-	m.AwaitsEtcd = n.answers() && n.vitals.Etcd.Waiting
-	m.EmptyEtcd = m.AwaitsEtcd && n.vitals.Etcd.Phase != "" && n.vitals.Etcd.ID == ""
-	m.SameName = n.foreign != "" && n.vitals.Kubernetes.Name == n.Name
+	m.NeverReady = n.Known.Installing != nil
+	m.AwaitsEtcd = n.Answers() && n.Running.Etcd.Waiting
+	m.EmptyEtcd = m.AwaitsEtcd && n.Running.Etcd.Phase != "" && n.Running.Etcd.ID == ""
+	m.SameName = n.Foreign != "" && n.Running.Kubernetes.Name == n.Name
 
 	if key, agrees, why := identity.Compare([]identity.Facts{n.Facts()}, n.behindBMC); key != "" && !agrees {
 		m.Swapped = why
@@ -39,23 +39,23 @@ func (n *node) describeMachine(power reading) api.MachineFacts {
 			m.Report = &power.report
 		}
 	}
-	if n.answers() && (n.vitals.Stall.HasCause() || n.vitals.Stall.Clock != "") {
-		m.Stall = new(n.vitals.Stall)
-		m.OwnNetwork = n.vitals.Stall.Clock != "" && !n.GeneratesNetwork()
+	if n.Answers() && (n.Running.Stall.HasCause() || n.Running.Stall.Clock != "") {
+		m.Stall = new(n.Running.Stall)
+		m.OwnNetwork = n.Running.Stall.Clock != "" && !n.GeneratesNetwork()
 	}
-	if n.answers() && n.vitals.Stall.IsAtVolume() && len(n.hardware.Faults) > 0 {
+	if n.Answers() && n.Running.Stall.IsAtVolume() && len(n.hardware.Faults) > 0 {
 		m.Report = new(n.hardware)
 	}
-	if object := n.object(); object != nil {
+	if object := n.Object; object != nil {
 		m.Heartbeat = object.Ready
-		m.PortClosed = object.Ready && errors.Is(n.vitals.Err, syscall.ECONNREFUSED)
+		m.PortClosed = object.Ready && errors.Is(n.Running.Err, syscall.ECONNREFUSED)
 	}
-	if n.known.Fallback != nil {
-		m.Fallback = n.known.Fallback.Version
+	if n.Known.Fallback != nil {
+		m.Fallback = n.Known.Fallback.Version
 		m.NoNetworkBoot = machines.CheckBootOver(n.Node) != nil
 	}
 	if n.mayBeWiped() {
-		m.WipedBy = n.record.Run
+		m.WipedBy = n.Record.Run
 	}
 
 	return m
@@ -82,8 +82,8 @@ func (n *node) findOldMACs(present []string) []string {
 
 	var former []string
 
-	for _, m := range append([]store.Machine{n.known.Machine}, n.known.Maybe...) {
-		if m.BMC == n.BMC.Key() && (!n.known.New || m.ID != n.known.ID) {
+	for _, m := range append([]store.Machine{n.Known.Machine}, n.Known.Maybe...) {
+		if m.BMC == n.BMC.Key() && (!n.Known.New || m.ID != n.Known.ID) {
 			former = append(former, m.Facts.MACs...)
 		}
 	}
@@ -93,7 +93,7 @@ func (n *node) findOldMACs(present []string) []string {
 
 	named := n.ListNICsByMAC()
 	namesNewNIC := len(identity.MissingMACs(named, added)) < len(named)
-	hasBootNIC := n.record.BootMAC != "" && len(identity.MissingMACs([]string{n.record.BootMAC}, gone)) > 0
+	hasBootNIC := n.Record.BootMAC != "" && len(identity.MissingMACs([]string{n.Record.BootMAC}, gone)) > 0
 
 	if len(added) == 0 || !namesNewNIC && (!n.ImpliesNIC() || hasBootNIC) {
 		return nil
@@ -141,7 +141,7 @@ func (p *Prober) writeDiagnoses(c *cluster) {
 		return
 	}
 
-	facts := diagnosis.Facts{Cluster: c.name, Quorum: c.findQuorum(), Restoring: p.isRestoreInterrupted(c)}
+	facts := diagnosis.Facts{Cluster: c.Name, Quorum: c.findQuorum(), Restoring: p.isRestoreInterrupted(c)}
 	facts.NeedsBackupKey = p.from.NeedsBackupKey
 	facts.HadEtcd = facts.Quorum != api.QuorumLost || p.hasHadEtcd(c)
 	byName := make(map[string]*node, len(c.nodes))
@@ -152,10 +152,10 @@ func (p *Prober) writeDiagnoses(c *cluster) {
 		}
 
 		byName[n.Name] = n
-		facts.Nodes = append(facts.Nodes, DescribeNode(n.Name, n.health, n.known.Hold))
+		facts.Nodes = append(facts.Nodes, DescribeNode(n.Name, n.health, n.Known.Hold))
 
-		if facts.Restoring && n.controlPlane && n.health.Status.Failing() {
-			n.health.Hint = RestoreHint(c.name)
+		if facts.Restoring && n.ControlPlane && n.health.Status.Failing() {
+			n.health.Hint = RestoreHint(c.Name)
 			n.health.Restoring = true
 		}
 	}
@@ -174,21 +174,21 @@ func RestoreHint(cluster string) string {
 }
 
 func (p *Prober) isRestoreInterrupted(c *cluster) bool {
-	isFailing := func(n *node) bool { return n.controlPlane && n.health.Status.Failing() }
-	isWorking := func(n *node) bool { return n.controlPlane && n.working }
+	isFailing := func(n *node) bool { return n.ControlPlane && n.health.Status.Failing() }
+	isWorking := func(n *node) bool { return n.ControlPlane && n.InJob }
 
 	if !slices.ContainsFunc(c.nodes, isFailing) || slices.ContainsFunc(c.nodes, isWorking) {
 		return false
 	}
 
-	unfinished, _ := clusters.LoadRestore(p.openRegistry(), c.name) // an unreadable record must not hide the outage
+	unfinished, _ := clusters.LoadRestore(p.openRegistry(), c.Name) // an unreadable record must not hide the outage
 
 	return unfinished.Run != ""
 }
 
 // hasHadEtcd is true for an unreadable record, so that no bootstrap is advised.
 func (p *Prober) hasHadEtcd(c *cluster) bool {
-	stored, err := p.openRegistry().Find(c.name)
+	stored, err := p.openRegistry().Find(c.Name)
 
 	return err != nil || !stored.EtcdSince.IsZero()
 }

@@ -41,12 +41,12 @@ func (p *Prober) checkHardware(ctx context.Context, onRequest bool) (answers []<
 			p.bmcs.expireHardware(n.ID())
 		}
 
-		if !n.answers() || n.working || n.known.Hold != nil || n.BMC.Address == "" {
+		if !n.Answers() || n.InJob || n.Known.Hold != nil || n.BMC.Address == "" {
 			continue
 		}
 
 		last := p.bmcs.recallHardware(n.ID())
-		lacksVolume := n.vitals.Stall.IsAtVolume()
+		lacksVolume := n.Running.Stall.IsAtVolume()
 		isRepeated := onRequest && (len(last.Faults) > 0 || lacksVolume || last.unknownKey != "")
 		isRepinned := last.unknownKey != "" && last.pin != n.BMC.Fingerprint
 		isDue := !isEarly && time.Since(last.asked) >= hardwareInterval || lacksVolume && time.Since(last.asked) >= volumeInterval

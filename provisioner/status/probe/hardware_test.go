@@ -109,7 +109,7 @@ func TestI10HardwareChecksSpareBusyNodesAndRefusedPasswords(t *testing.T) {
 func TestTheBMCOfANodeWithAFailedVolumeIsAskedAtOnce(t *testing.T) {
 	withHardwareChecks(t, 2, func(s *site) {
 		s.setBMCs(deadDrive, nil)
-		s.change(1, func(v *talos.Vitals) {
+		s.change(1, func(v *vitals) {
 			v.Ready = false
 			v.Stall = talos.Stall{Volumes: []talos.StalledVolume{{ID: "/dev/vdc-1", StopsBoot: true}}}
 		})
@@ -166,7 +166,7 @@ func TestOnlyAConfigThatSelectsASwappedNICHasAnOldMAC(t *testing.T) {
 
 	for nic, want := range map[string][]string{added: {old}, kept: nil, "eno1": nil} {
 		n := node{Interface: nic, MACs: []string{added, kept}}
-		n.known.Facts.MACs = []string{old, kept}
+		n.Known.Facts.MACs = []string{old, kept}
 
 		if got := n.findOldMACs(n.MACs); !slices.Equal(got, want) {
 			t.Errorf("with the interface %s, the old MACs are %v, want %v", nic, got, want)

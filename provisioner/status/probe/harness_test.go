@@ -25,6 +25,12 @@ import (
 
 const interval = 30 * time.Second
 
+// vitals are the answers of a node, and of its etcd.
+type vitals struct {
+	talos.Running
+	Member talos.MemberStatus
+}
+
 // site is a cluster with the control plane n0 and workers, on a virtual clock. A silent node takes its whole timeout.
 type site struct {
 	t         *testing.T
@@ -42,8 +48,8 @@ type site struct {
 	checksHardware bool
 
 	mu                    sync.Mutex
-	answers               map[string]talos.Vitals // by address; any other is silent
-	lost                  map[string]int          // how many probes of an address are lost next
+	answers               map[string]vitals // by address; any other is silent
+	lost                  map[string]int    // how many probes of an address are lost next
 	power                 bmc.PowerState
 	report                bmcreport.Reading
 	bmcErr, accessErr     error
@@ -55,7 +61,7 @@ func withSite(t *testing.T, size int, test func(*site)) {
 	t.Helper()
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &site{t: t, file: filepath.Join(t.TempDir(), "state.db"), answers: map[string]talos.Vitals{}, lost: map[string]int{}, power: bmc.On}
+		s := &site{t: t, file: filepath.Join(t.TempDir(), "state.db"), answers: map[string]vitals{}, lost: map[string]int{}, power: bmc.On}
 		var err error
 		if s.state, err = store.Open(s.file); err != nil {
 			t.Fatal(err)
@@ -76,7 +82,7 @@ func withSite(t *testing.T, size int, test func(*site)) {
 // revive makes a node healthy.
 func (s *site) revive(i int) {
 	n := s.nodes[i]
-	v := talos.Vitals{Running: talos.Running{
+	v := vitals{Running: talos.Running{
 		Host: n.IP, State: talos.Configured, Reached: true, Stage: "running", Ready: true, Role: "worker", Version: "v1.14.1", Facts: identity.Facts{UUID: n.UUID},
 		Kubernetes: talos.Node{Name: n.Name, Registered: true, Ready: true},
 	}}
@@ -92,7 +98,7 @@ func (s *site) kill(indexes ...int) {
 	}
 }
 
-func (s *site) change(i int, change func(*talos.Vitals)) {
+func (s *site) change(i int, change func(*vitals)) {
 	v := s.answers[s.nodes[i].IP]
 	change(&v)
 	s.answers[s.nodes[i].IP] = v
@@ -157,7 +163,7 @@ func (l login) Examine(context.Context, bmcreport.Query) (bmcreport.Reading, err
 	return l.report, nil
 }
 
-func (s *site) Vitals(ctx context.Context, host string, _ func(identity.Facts) bool) talos.Vitals {
+func (s *site) Vitals(ctx context.Context, host string, _ func(identity.Facts) bool) talos.Running {
 	s.mu.Lock()
 	v, answers := s.answers[host]
 	s.probes++
@@ -168,12 +174,12 @@ func (s *site) Vitals(ctx context.Context, host string, _ func(identity.Facts) b
 	s.mu.Unlock()
 	if !answers {
 		_ = clock.Sleep(ctx, talosTimeout)
-		v = talos.Vitals{Running: talos.Running{Host: host, Err: context.DeadlineExceeded}}
+		v = vitals{Running: talos.Running{Host: host, Err: context.DeadlineExceeded}}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.asking--
-	return v
+	return v.Running
 }
 
 func (*site) Kubeconfig(context.Context, string) ([]byte, error) { return nil, errors.New("no API") }
@@ -184,7 +190,7 @@ func (s *site) Members(context.Context, string) ([]talos.ClusterMember, error) {
 
 func (s *site) EtcdMembers(context.Context, string) (members []talos.Member, _ error) {
 	for _, v := range s.answers {
-		if v.ControlPlane() {
+		if v.IsControlPlane() {
 			members = append(members, talos.Member{ID: v.Member.MemberID, Hostname: v.Kubernetes.Name})
 		}
 	}

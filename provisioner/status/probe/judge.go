@@ -105,20 +105,20 @@ func Summary(reason string) string { return reasons[reason].summary }
 
 // member reports whether the node belongs to its cluster, whether it answers or not.
 func (n *node) member() bool {
-	if !n.known.Removed.IsZero() {
-		return n.answered.After(n.known.Removed)
+	if !n.Known.Removed.IsZero() {
+		return n.answered.After(n.Known.Removed)
 	}
 	if n.leftInMaintenance() {
-		return n.answered.After(n.record.Since)
+		return n.answered.After(n.Record.Since)
 	}
-	isListed := n.object() != nil || n.discovered
+	isListed := n.Object != nil || n.discovered
 
-	return n.known.Installed() != "" || !n.answered.IsZero() || isListed || n.presumed
+	return n.Known.Installed() != "" || !n.answered.IsZero() || isListed || n.presumed
 }
 
 // leftInMaintenance reports whether a run has seen the machine without a config, and has given it none.
 func (n *node) leftInMaintenance() bool {
-	return n.record.SeenInMaintenance && n.known.Installed() == ""
+	return n.Record.SeenInMaintenance && n.Known.Installed() == ""
 }
 
 // judge concludes the health of each node from the answers of this sweep.
@@ -127,7 +127,7 @@ func (p *Prober) judge() map[string]api.NodeHealth {
 		n.notePower(p.bmcs.of(n.ID()))
 		check := p.bmcs.recallHardware(n.ID())
 		n.hardware, n.bmcKey = check.Reading, check.unknownKey
-		if n.answers() {
+		if n.Answers() {
 			n.ranWithMACs = n.MACs
 		}
 	}
@@ -136,29 +136,29 @@ func (p *Prober) judge() map[string]api.NodeHealth {
 		c.noteLostEtcd()
 		findings := c.judge()
 		// Work on a control plane can take etcd and the API away from the other nodes.
-		disturbed := slices.ContainsFunc(c.nodes, func(n *node) bool { return n.controlPlane && n.working })
+		disturbed := slices.ContainsFunc(c.nodes, func(n *node) bool { return n.ControlPlane && n.InJob })
 		for _, n := range c.nodes {
 			power := p.bmcs.of(n.ID())
 			h := healthOf(findings[n.Name])
-			if !n.answers() {
+			if !n.Answers() {
 				h = n.healthWithoutAnswer(findings[n.Name], power, blind)
 			}
-			if n.answers() && (n.known.Removed.IsZero() || h.Status == lifecycle.Healthy) { // a removed node may boot its old disk
-				n.answered = n.probed
+			if n.Answers() && (n.Known.Removed.IsZero() || h.Status == lifecycle.Healthy) { // a removed node may boot its old disk
+				n.answered = n.Asked
 			}
 			expected := h.Reason == reasonAPIDown || h.Status == lifecycle.Degraded && !c.ledger[n.Name].Status.Failing()
 			switch {
-			case n.working:
+			case n.InJob:
 				h = healthFor(reasonJob, "")
 			case !n.member():
 				h = healthFor(n.whyNoMember(h.Reason))
-			case n.known.Stale != nil:
+			case n.Known.Stale != nil:
 				h = healthFor(reasonStaleEtcd, "")
 			case disturbed && expected:
 				h = healthFor(reasonJob, "during work on a control plane, "+h.Message)
 			}
 			if h.Status != lifecycle.Degraded || n.health.Status != lifecycle.Degraded {
-				n.degraded = n.probed
+				n.degraded = n.Asked
 			}
 			h.Hint = n.chooseHint(h)
 			n.health = n.describe(h, power)
@@ -173,11 +173,11 @@ func (p *Prober) judge() map[string]api.NodeHealth {
 
 // notePower keeps what the BMC of the node has said.
 func (n *node) notePower(power reading) {
-	if power.state == bmc.Off && power.at.After(n.record.Since) { // no job waits that out
-		n.working = false
+	if power.state == bmc.Off && power.at.After(n.Record.Since) { // no job waits that out
+		n.InJob = false
 	}
 
-	if !n.silent() || n.known.Hold == nil {
+	if !n.silent() || n.Known.Hold == nil {
 		n.behindBMC = power.facts
 	}
 }
@@ -193,11 +193,11 @@ func (n *node) healthWithoutAnswer(found []verdict.Finding, power reading, blind
 
 // chooseHint returns the remedy that needs no facts about other nodes.
 func (n *node) chooseHint(h api.NodeHealth) string {
-	if h.Reason == reasonNotInstalled && n.Install && n.known.Hold == nil {
+	if h.Reason == reasonNotInstalled && n.Install && n.Known.Hold == nil {
 		return "install it with " + advice.Install.Of(n.Cluster, n.Name).Inline()
 	}
 
-	return cmp.Or(h.Hint, reasons[h.Reason].hint.For(advice.Subject{Cluster: n.Cluster, Node: n.Name, Host: n.vitals.Host}))
+	return cmp.Or(h.Hint, reasons[h.Reason].hint.For(advice.Subject{Cluster: n.Cluster, Node: n.Name, Host: n.Running.Host}))
 }
 
 // resetGrace is how long a node may still answer after the order to wipe itself, while it stops its pods.
@@ -205,7 +205,7 @@ const resetGrace = 15 * time.Minute
 
 // mayBeWiped reports whether a run has ordered a wipe, and has given the node no config since, which clears that time.
 func (n *node) mayBeWiped() bool {
-	told := n.record.ToldToWipe
+	told := n.Record.ToldToWipe
 	return !told.IsZero() && n.answered.Before(told.Add(resetGrace))
 }
 
@@ -214,9 +214,9 @@ func (p *Prober) blind() bool {
 	silent := 0
 	for _, n := range p.nodes {
 		switch {
-		case n.cluster.objects != nil, n.vitals.State != talos.Unreachable && n.member():
+		case n.cluster.Listed, n.Running.State != talos.Unreachable && n.member():
 			return false
-		case n.silent() && n.member() && !n.working && n.known.Hold == nil && n.known.Stale == nil:
+		case n.silent() && n.member() && !n.InJob && n.Known.Hold == nil && n.Known.Stale == nil:
 			silent++
 		}
 	}
@@ -228,16 +228,16 @@ const nodeGrace = 2 * time.Minute
 
 // diagnose returns the reason and the detail for a member that does not answer.
 func (n *node) diagnose(power reading, blind bool) (reason, detail string) {
-	v, absence := n.vitals, verdict.Absence(n.Name, n.vitals.Running).Code
+	v, absence := n.Running, verdict.Absence(n.Name, n.Running).Code
 	switch {
 	case n.accessErr != nil:
 		return reasonCredentials, n.accessErr.Error()
-	case n.talos == nil:
+	case n.Talos == nil:
 		return reasonCredentials, "the inventory sets neither talosconfig nor secretsBundle"
 	case v.Host == "":
 		return reasonNoAddress, ""
-	case n.foreign != "":
-		return reasonWrongMachine, n.foreign
+	case n.Foreign != "":
+		return reasonWrongMachine, n.Foreign
 	case absence == verdict.Maintenance:
 		return reasonMaintenance, ""
 	case absence == verdict.WrongCluster, absence == verdict.NoAccess:
@@ -248,7 +248,7 @@ func (n *node) diagnose(power reading, blind bool) (reason, detail string) {
 		return reasonPoweredOff, ""
 	case blind && !power.isStarting() && !power.report.IsBeforeBoot():
 		return reasonNoNetwork, ""
-	case n.object() != nil && n.object().Ready && time.Since(n.silentSince) > nodeGrace:
+	case n.Object != nil && n.Object.Ready && time.Since(n.silentSince) > nodeGrace:
 		return reasonTalosSilent, ""
 	}
 	return reasonNoAnswer, n.powerText(power)
@@ -258,7 +258,7 @@ func (n *node) powerText(power reading) string {
 	switch {
 	case n.BMC.Address == "":
 		return "it has no BMC to report its power state"
-	case n.known.Hold != nil:
+	case n.Known.Hold != nil:
 		return "its BMC is not queried during a hold"
 	case errors.Is(power.err, bmc.ErrNotTried):
 		return "its BMC rejected this password, which is retried ten minutes after that, so that the account is not locked"
@@ -278,11 +278,11 @@ func (n *node) powerText(power reading) string {
 // NotMember (I14).
 func (n *node) whyNoMember(diagnosis string) (reason, detail string) {
 	switch {
-	case !n.known.Removed.IsZero():
+	case !n.Known.Removed.IsZero():
 		return reasonRemoved, ""
-	case n.leftInMaintenance(), diagnosis == reasonMaintenance, n.cluster.objects != nil:
+	case n.leftInMaintenance(), diagnosis == reasonMaintenance, n.cluster.Listed:
 		return reasonNotInstalled, ""
-	case diagnosis == reasonCredentials && (n.accessErr != nil || n.talos != nil):
+	case diagnosis == reasonCredentials && (n.accessErr != nil || n.Talos != nil):
 		return n.diagnose(reading{}, false)
 	case diagnosis == reasonCredentials:
 		return reasonNeverSeen, "the inventory sets neither talosconfig nor secretsBundle"
@@ -292,12 +292,12 @@ func (n *node) whyNoMember(diagnosis string) (reason, detail string) {
 
 // describe adds to a verdict what the probe has seen.
 func (n *node) describe(h api.NodeHealth, power reading) api.NodeHealth {
-	h.Member, h.Held = n.member(), n.known.Hold != nil
+	h.Member, h.Held = n.member(), n.Known.Hold != nil
 	if h.Status != lifecycle.Healthy {
 		h.Machine = n.describeMachine(power)
 	}
 	if h.Member {
-		h.Checked, h.Address = n.probed.UTC(), n.vitals.Host
+		h.Checked, h.Address = n.Asked.UTC(), n.Running.Host
 	}
 	if h.Status.Failing() {
 		h.Since = cmp.Or(n.health.Since, h.Checked)
@@ -306,9 +306,9 @@ func (n *node) describe(h api.NodeHealth, power reading) api.NodeHealth {
 		}
 	}
 	switch {
-	case n.answers() && h.Member:
-		h.Power, h.PowerSeen, h.Role, h.TalosVersion = string(bmc.On), h.Checked, n.vitals.Role, n.vitals.Version
-		if object := n.object(); object != nil {
+	case n.Answers() && h.Member:
+		h.Power, h.PowerSeen, h.Role, h.TalosVersion = string(bmc.On), h.Checked, n.Running.Role, n.Running.Version
+		if object := n.Object; object != nil {
 			h.KubernetesVersion = object.Kubelet
 		}
 	case power.state == bmc.On || power.state == bmc.Off:

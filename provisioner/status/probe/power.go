@@ -109,8 +109,8 @@ func (p *Prober) askBMCs(ctx context.Context, maxAge time.Duration) {
 
 	for _, n := range p.nodes {
 		isOverdue := n.interrupted || outages[n.cluster] || n.isLateFromReboot()
-		mayBeOff := !n.working || (n.isInRollout() && isOverdue) || (n.interrupted && n.isPastConfig())
-		wanted := n.silent() && n.member() && mayBeOff && n.known.Hold == nil && n.BMC.Address != ""
+		mayBeOff := !n.InJob || (n.isInRollout() && isOverdue) || (n.interrupted && n.isPastConfig())
+		wanted := n.silent() && n.member() && mayBeOff && n.Known.Hold == nil && n.BMC.Address != ""
 		if answered := p.bmcs.refresh(ctx, n.Node, wanted, maxAge, n.askWhyDown(), p.from.BMC); answered != nil {
 			answers = append(answers, answered)
 			asked = append(asked, n)
@@ -141,7 +141,7 @@ func awaitAll(ctx context.Context, answers []<-chan struct{}, limit time.Duratio
 // askWhyDown reads the log from when the node was last seen. A command has never seen it.
 func (n *node) askWhyDown() bmcreport.Query {
 	since := time.Now().Add(-longestLog)
-	if n.host != "" && n.answered.After(since) {
+	if n.Host != "" && n.answered.After(since) {
 		since = n.answered
 	}
 
@@ -154,7 +154,7 @@ func (p *Prober) findOutages() map[*cluster]bool {
 	outages := map[*cluster]bool{}
 
 	for _, n := range p.nodes {
-		if n.silent() && n.member() && !n.working && n.known.Hold == nil {
+		if n.silent() && n.member() && !n.InJob && n.Known.Hold == nil {
 			outages[n.cluster] = true
 		}
 	}
@@ -163,24 +163,24 @@ func (p *Prober) findOutages() map[*cluster]bool {
 }
 
 func (n *node) isInRollout() bool {
-	return lifecycle.State(n.record.State).Between(lifecycle.Cordoned, lifecycle.Upgraded)
+	return lifecycle.State(n.Record.State).Between(lifecycle.Cordoned, lifecycle.Upgraded)
 }
 
 // isLateFromReboot also goes by the node's record, because a command only sees the silence when it is asked.
 func (n *node) isLateFromReboot() bool {
-	isRebooting := lifecycle.State(n.record.State) == lifecycle.Rebooting
+	isRebooting := lifecycle.State(n.Record.State) == lifecycle.Rebooting
 
-	return time.Since(n.silentSince) > rebootTime || isRebooting && time.Since(n.record.Since) > rebootTime
+	return time.Since(n.silentSince) > rebootTime || isRebooting && time.Since(n.Record.Since) > rebootTime
 }
 
 // isPastConfig reports whether an installation has sent the node its config, after which it never switches the power.
 func (n *node) isPastConfig() bool {
-	return lifecycle.State(n.record.State).Between(lifecycle.Configured, lifecycle.Ready)
+	return lifecycle.State(n.Record.State).Between(lifecycle.Configured, lifecycle.Ready)
 }
 
 // silent reports whether the node was probed, and nothing answered.
 func (n *node) silent() bool {
-	return n.talos != nil && n.vitals.Host != "" && n.vitals.State == talos.Unreachable
+	return n.Talos != nil && n.Running.Host != "" && n.Running.State == talos.Unreachable
 }
 
 // refresh starts a reading if one is due, and returns a channel that is closed at its end. Otherwise it returns nil.

@@ -97,31 +97,31 @@ func TestASweepWritesNoStateUnlessSomethingChanged(t *testing.T) {
 func TestWhatANodeAnswersDecidesItsHealth(t *testing.T) {
 	for name, c := range map[string]struct {
 		node       int
-		change     func(*talos.Vitals)
+		change     func(*vitals)
 		n0, n1     string
 		announcing string
 	}{
-		"not Ready":        {1, func(v *talos.Vitals) { v.Kubernetes.Ready = false }, "Healthy/", "Degraded/NodeNotReady", "n1 Degraded"},
-		"never registers":  {1, func(v *talos.Vitals) { v.Kubernetes = talos.Node{Unregistered: true} }, "Healthy/", "Healthy/", ""},
-		"stuck in a boot":  {1, func(v *talos.Vitals) { v.Stage = "booting" }, "Healthy/", "Degraded/NotRunning", "n1 Degraded"},
-		"another machine":  {1, func(v *talos.Vitals) { v.Facts.UUID = "7a1e0000-1234-4000-8000-0cc47affffff" }, "Healthy/", "Down/WrongMachine", "n1 Down"},
-		"reset":            {1, func(v *talos.Vitals) { v.Reached, v.State, v.WrongPKI = false, talos.Maintenance, true }, "Healthy/", "Down/MaintenanceMode", "n1 Down"},
-		"rejects our cert": {1, func(v *talos.Vitals) { v.Reached, v.WrongPKI, v.Err = false, true, talos.ErrWrongPKI }, "Healthy/", "Unknown/NoCredentials", ""},
-		"half an answer":   {1, func(v *talos.Vitals) { v.Err = errors.New("timeout") }, "Healthy/", "Unknown/IncompleteAnswer", ""},
-		"no quorum":        {0, func(v *talos.Vitals) { v.Member.Leader = 0 }, "Degraded/EtcdUnhealthy", "Unknown/KubernetesAPIDown", "n0 Degraded"},
-		"no etcd member":   {0, func(v *talos.Vitals) { v.Etcd.State = "Preparing" }, "Degraded/EtcdUnhealthy", "Unknown/KubernetesAPIDown", "n0 Degraded"},
+		"not Ready":        {1, func(v *vitals) { v.Kubernetes.Ready = false }, "Healthy/", "Degraded/NodeNotReady", "n1 Degraded"},
+		"never registers":  {1, func(v *vitals) { v.Kubernetes = talos.Node{Unregistered: true} }, "Healthy/", "Healthy/", ""},
+		"stuck in a boot":  {1, func(v *vitals) { v.Stage = "booting" }, "Healthy/", "Degraded/NotRunning", "n1 Degraded"},
+		"another machine":  {1, func(v *vitals) { v.Facts.UUID = "7a1e0000-1234-4000-8000-0cc47affffff" }, "Healthy/", "Down/WrongMachine", "n1 Down"},
+		"reset":            {1, func(v *vitals) { v.Reached, v.State, v.WrongPKI = false, talos.Maintenance, true }, "Healthy/", "Down/MaintenanceMode", "n1 Down"},
+		"rejects our cert": {1, func(v *vitals) { v.Reached, v.WrongPKI, v.Err = false, true, talos.ErrWrongPKI }, "Healthy/", "Unknown/NoCredentials", ""},
+		"half an answer":   {1, func(v *vitals) { v.Err = errors.New("timeout") }, "Healthy/", "Unknown/IncompleteAnswer", ""},
+		"no quorum":        {0, func(v *vitals) { v.Member.Leader = 0 }, "Degraded/EtcdUnhealthy", "Unknown/KubernetesAPIDown", "n0 Degraded"},
+		"no etcd member":   {0, func(v *vitals) { v.Etcd.State = "Preparing" }, "Degraded/EtcdUnhealthy", "Unknown/KubernetesAPIDown", "n0 Degraded"},
 		"no scheduler": {
-			0, func(v *talos.Vitals) { v.UnreadyPods = []talos.Component{talos.Scheduler} }, "Degraded/StaticPodNotReady", "Healthy/", "n0 Degraded",
+			0, func(v *vitals) { v.UnreadyPods = []talos.Component{talos.Scheduler} }, "Degraded/StaticPodNotReady", "Healthy/", "n0 Degraded",
 		},
 		"a controller keeps failing": {
-			1, func(v *talos.Vitals) {
+			1, func(v *vitals) {
 				v.Failures = []talos.Failure{{Source: "k8s.KubeletSpecController", Attempts: 5}}
 			}, "Healthy/", "Degraded/ControllerFailing", "n1 Degraded",
 		},
-		"a controller has failed once": {1, func(v *talos.Vitals) { v.Failures = []talos.Failure{{Source: "k8s.NodeApplyController", Attempts: 1}} }, "Healthy/", "Healthy/", ""},
-		"a diagnostic":                 {1, func(v *talos.Vitals) { v.Diagnostics = []talos.Diagnostic{{ID: "kubelet-csr"}} }, "Healthy/", "Degraded/TalosDiagnostic", "n1 Degraded"},
+		"a controller has failed once": {1, func(v *vitals) { v.Failures = []talos.Failure{{Source: "k8s.NodeApplyController", Attempts: 1}} }, "Healthy/", "Healthy/", ""},
+		"a diagnostic":                 {1, func(v *vitals) { v.Diagnostics = []talos.Diagnostic{{ID: "kubelet-csr"}} }, "Healthy/", "Degraded/TalosDiagnostic", "n1 Degraded"},
 		"no API server": {
-			0, func(v *talos.Vitals) { v.UnreadyPods = []talos.Component{talos.APIServer} }, "Degraded/APIServerNotReady", "Unknown/KubernetesAPIDown", "n0 Degraded",
+			0, func(v *vitals) { v.UnreadyPods = []talos.Component{talos.APIServer} }, "Degraded/APIServerNotReady", "Unknown/KubernetesAPIDown", "n0 Degraded",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -148,7 +148,7 @@ func TestABlipRaisesNothing(t *testing.T) {
 	withSite(t, 3, func(s *site) {
 		s.sweeps(1)
 		s.lost[s.nodes[1].IP] = 1
-		s.change(2, func(v *talos.Vitals) { v.Kubernetes.Ready = false })
+		s.change(2, func(v *vitals) { v.Kubernetes.Ready = false })
 		s.sweeps(1)
 		s.is("n1", "Healthy/")
 		s.is("n2", "Degraded/NodeNotReady")
@@ -163,7 +163,7 @@ func TestANodeThatAJobChangesRaisesNothingUntilTheJobHasEnded(t *testing.T) {
 		s.sweeps(1)
 		s.working = map[string]Work{"prod/n0": Active}
 		s.kill(0)
-		s.change(1, func(v *talos.Vitals) { v.Kubernetes.Ready = false })
+		s.change(1, func(v *vitals) { v.Kubernetes.Ready = false })
 		s.sweeps(5)
 		s.is("n0", "Progressing/Job")
 		s.is("n1", "Progressing/Job")
@@ -203,7 +203,7 @@ func TestARemovedNodeIsNoMemberUntilItIsHealthyAgain(t *testing.T) {
 		s.sweeps(1)
 		time.Sleep(time.Second)
 		s.must(machines.Removed(s.state, s.nodes[1], store.Event{Time: time.Now(), Run: "removal"}, false))
-		s.change(1, func(v *talos.Vitals) { v.Kubernetes.Registered = false }) // it has booted its old disk
+		s.change(1, func(v *vitals) { v.Kubernetes.Registered = false }) // it has booted its old disk
 		s.sweeps(seldom + 2)
 		s.is("n1", "NotMember/Removed")
 		s.kill(1)
@@ -311,7 +311,7 @@ func TestANodeIsFoundAtItsFormerAddressAfterItsIPWasEdited(t *testing.T) {
 func TestAMemberThatRejectsTheCredentialsGetsTheRemedyForARotation(t *testing.T) {
 	withSite(t, 1, func(s *site) {
 		s.sweeps(1)
-		s.change(0, func(v *talos.Vitals) { v.Reached, v.WrongPKI, v.Err = false, true, talos.ErrWrongPKI })
+		s.change(0, func(v *vitals) { v.Reached, v.WrongPKI, v.Err = false, true, talos.ErrWrongPKI })
 		s.sweeps(1)
 		if want := verdict.RotatedTalosCAHint.For(advice.Subject{Cluster: "prod"}); s.health["prod/n0"].Hint != want || s.clusters[0].Findings[0].Hint != want {
 			s.t.Errorf("the node is %+v, and the cluster %+v", s.health["prod/n0"], s.clusters[0])
@@ -369,7 +369,7 @@ func TestTheNodeOfARolloutIsFoundOffIfNothingElseWillSaySo(t *testing.T) {
 func TestI14WithoutAStateTheSilentControlPlanesOfAnEtcdWithoutQuorumAreMembers(t *testing.T) {
 	withSite(t, 3, func(s *site) {
 		s.nodes[1].Labels = map[string]string{"role": "controlplane"}
-		s.change(0, func(v *talos.Vitals) { v.Member.Leader = 0 })
+		s.change(0, func(v *vitals) { v.Member.Leader = 0 })
 		s.kill(1, 2)
 		s.power = bmc.Off
 		s.restart()
@@ -384,7 +384,7 @@ func TestANewMainboardThatOnlyTheStateCanTellIsHealthy(t *testing.T) {
 		old := identity.Facts{UUID: s.nodes[1].UUID}
 		s.must(s.state.Record(store.Node{Cluster: "prod", Name: "n1", Run: "r1", State: "Ready", TalosFacts: old}, store.Event{}))
 		s.nodes[1].UUID = ""
-		s.change(1, func(v *talos.Vitals) { v.Facts.UUID = "7a1e0000-1234-4000-8000-0cc47affffff" })
+		s.change(1, func(v *vitals) { v.Facts.UUID = "7a1e0000-1234-4000-8000-0cc47affffff" })
 		s.restart()
 		s.sweeps(1)
 		s.is("n1", "Healthy/")
@@ -406,7 +406,7 @@ func TestI24AnInterruptedRolloutDoesNotHideThatEtcdHasLostItsData(t *testing.T) 
 				s.sweeps(1)
 				s.must(s.state.Record(store.Node{Cluster: "prod", Name: "n0", Run: "u1", State: c.state, Since: time.Now()}, store.Event{}))
 				s.working = map[string]Work{"prod/n0": c.work}
-				s.change(0, func(v *talos.Vitals) {
+				s.change(0, func(v *vitals) {
 					v.Member.Leader = 0
 					v.Etcd = talos.Etcd{State: "Preparing", Waiting: true}
 				})

@@ -8,7 +8,7 @@ import (
 
 // findQuorum only calls it lost if every control plane is down, or has said that it knows no leader (I14).
 func (c *cluster) findQuorum() api.Quorum {
-	planes := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return !n.controlPlane || !n.health.Member || n.known.Stale != nil })
+	planes := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return !n.ControlPlane || !n.health.Member || n.Known.Stale != nil })
 
 	switch {
 	case slices.ContainsFunc(planes, (*node).hasLeader):
@@ -28,23 +28,23 @@ func (c *cluster) noteLostEtcd() {
 	}
 
 	for _, n := range c.nodes {
-		if n.interrupted && n.isInRollout() && n.answers() && n.vitals.Etcd.Waiting {
-			n.working = false
+		if n.interrupted && n.isInRollout() && n.Answers() && n.Running.Etcd.Waiting {
+			n.InJob = false
 		}
 	}
 }
 
 // presumeMembers is for an empty state. A control plane that is still being installed shows that its cluster is new.
 func (c *cluster) presumeMembers() {
-	waitsForOthers := func(n *node) bool { return n.controlPlane && n.answers() && n.known.Installing == nil && !n.working }
-	lacksQuorum := c.objects == nil && slices.ContainsFunc(c.nodes, waitsForOthers) && !slices.ContainsFunc(c.nodes, (*node).hasLeader)
+	waitsForOthers := func(n *node) bool { return n.ControlPlane && n.Answers() && n.Known.Installing == nil && !n.InJob }
+	lacksQuorum := !c.Listed && slices.ContainsFunc(c.nodes, waitsForOthers) && !slices.ContainsFunc(c.nodes, (*node).hasLeader)
 
 	for _, n := range c.nodes {
-		n.presumed = lacksQuorum && n.controlPlane && n.silent()
+		n.presumed = lacksQuorum && n.ControlPlane && n.silent()
 	}
 }
 
-func (n *node) hasLeader() bool { return n.answers() && n.vitals.Member.Leader != 0 }
+func (n *node) hasLeader() bool { return n.cluster.HasLeader(&n.Member) }
 
 // reportEtcd lets the state know of the etcd of a cluster that no job has worked on (I22).
 func (p *Prober) reportEtcd() error {
@@ -52,7 +52,7 @@ func (p *Prober) reportEtcd() error {
 		if p.SawEtcd == nil || c.sawEtcd || !slices.ContainsFunc(c.nodes, (*node).hasLeader) {
 			continue
 		}
-		if err := p.SawEtcd(c.name); err != nil {
+		if err := p.SawEtcd(c.Name); err != nil {
 			return err
 		}
 		c.sawEtcd = true

@@ -31,13 +31,13 @@ func TestTheQuorumAndTheHintsFollowTheStateOfEtcd(t *testing.T) {
 			}
 		}
 		for i := range 3 {
-			s.change(i, func(v *talos.Vitals) { v.Role, v.Etcd.State, v.Member.Leader = "controlplane", "Running", 1 })
+			s.change(i, func(v *vitals) { v.Role, v.Etcd.State, v.Member.Leader = "controlplane", "Running", 1 })
 		}
 		expect("at first", api.QuorumHeld)
-		s.change(1, func(v *talos.Vitals) { v.Etcd.State, v.Member.Leader = "Preparing", 0 })
+		s.change(1, func(v *vitals) { v.Etcd.State, v.Member.Leader = "Preparing", 0 })
 		expect("with one member less", api.QuorumHeld)
 		s.kill(2)
-		s.change(0, func(v *talos.Vitals) { v.Member.Leader = 0 })
+		s.change(0, func(v *vitals) { v.Member.Leader = 0 })
 		expect("without a leader", api.QuorumLost)
 		if !s.health["prod/n2"].Machine.ControlPlane {
 			s.t.Error("the silent control plane has lost its role")
@@ -59,11 +59,11 @@ func TestI22AnEtcdIsReportedOnceItHasALeader(t *testing.T) {
 			seen = append(seen, cluster)
 			return nil
 		}
-		s.change(0, func(v *talos.Vitals) { v.Role, v.Etcd.State, v.Member.Leader = "controlplane", "Preparing", 0 })
+		s.change(0, func(v *vitals) { v.Role, v.Etcd.State, v.Member.Leader = "controlplane", "Preparing", 0 })
 		if s.sweeps(2); len(seen) != 0 {
 			s.t.Errorf("an etcd that waits for its bootstrap was reported: %v", seen)
 		}
-		s.change(0, func(v *talos.Vitals) { v.Etcd.State, v.Member.Leader = "Running", 1 })
+		s.change(0, func(v *vitals) { v.Etcd.State, v.Member.Leader = "Running", 1 })
 		if s.sweeps(2); !slices.Equal(seen, []string{"prod"}) {
 			s.t.Errorf("reported %v, want prod once", seen)
 		}

@@ -2,7 +2,6 @@ package probe
 
 import (
 	"cmp"
-	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -16,76 +15,22 @@ import (
 
 // Package verdict says what is wrong with a cluster (I23). This file words it for nodes, and allows for jobs and holds.
 
-// surveyEtcd completes the views of etcd that the probes have read.
-func (c *cluster) surveyEtcd(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, powerWait)
-	defer cancel()
-	var (
-		nodes []verdict.EtcdNode
-		names []string
-		views = map[string]verdict.EtcdStatus{}
-	)
-	for _, n := range c.nodes {
-		if n.answers() && n.vitals.ControlPlane() && n.vitals.Err == nil {
-			nodes, names = append(nodes, verdict.EtcdNode{Name: n.Name, Host: n.host, API: n.talos}), append(names, n.Name)
-			views[n.Name] = verdict.EtcdStatus{MemberStatus: n.vitals.Member, Err: n.vitals.MemberErr}
-		}
-	}
-	c.etcd = verdict.CompleteEtcd(ctx, nodes, views, talosTimeout)
-	// The views are seconds apart, in which a busy cluster writes many entries.
-	if slices.ContainsFunc(c.etcd.Findings(names, verdict.MaxRaftLag), func(f verdict.Finding) bool { return f.Code == verdict.EtcdLag }) {
-		c.etcd = verdict.SurveyEtcd(ctx, nodes, len(nodes), talosTimeout)
-	}
-}
-
-// surveyNetwork keeps the last faults while it cannot read the pods, because that is no recovery (I14).
-func (c *cluster) surveyNetwork(ctx context.Context, seen verdict.Observation) {
-	i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.answers() && n.controlPlane })
-	if i < 0 || !seen.Listed {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, powerWait)
-	defer cancel()
-	network := seen.SurveyNetwork(ctx, c.api, c.nodes[i].talos, c.nodes[i].host)
-	if network.Err != nil && len(network.Faults) == 0 {
-		network.Faults = c.network.Faults
-	}
-	c.network = network
-}
-
-// readPodErrors leaves out the nodes of a job, whose pods restart on purpose.
-func (c *cluster) readPodErrors(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, powerWait)
-	defer cancel()
-	c.podErrors = map[string][]string{}
-	for _, n := range c.nodes {
-		if n.answers() && n.controlPlane && !n.working {
-			c.podErrors[n.Name] = verdict.ReadPodErrors(ctx, n.talos, n.vitals.Running)
-		}
-	}
-}
-
+// buildObservation leaves out the silent nodes that are no members, and adds what only the probes know.
 func (c *cluster) buildObservation() verdict.Observation {
-	o := verdict.Observation{Cluster: c.name, Time: time.Now(), Etcd: c.etcd, Network: c.network, Listed: c.objects != nil, Partial: c.partial}
-	for _, n := range c.nodes {
-		if !n.member() && !n.answers() {
+	o := c.Observation()
+	all := o.Nodes
+	o.Nodes, o.Partial = nil, c.partial
+	for i, n := range c.nodes {
+		if !n.member() && !n.Answers() {
 			continue
 		}
+		seen := all[i]
 		// A removed node may boot its old disk. It is judged, because it is a member again once it is healthy.
-		voter := n.controlPlane && (n.member() || n.known.Removed.IsZero() || c.isVoter(n))
-		seen := verdict.Node{Name: n.Name, ControlPlane: voter, Talos: verdict.AcceptFailures(n.Node, n.vitals.Running), Installed: n.known.InstalledInCluster() || !n.answered.IsZero()}
-		seen.Talos.Reached = n.answers()
-		seen.Held = n.known.Hold != nil && !n.known.Hold.Removed
-		seen.Foreign = n.foreign
-		seen.Boot = n.known.Boot
-		seen.PodErrors = c.podErrors[n.Name]
-		if n.answers() { // otherwise the diagnosis has its faults
+		seen.ControlPlane = n.ControlPlane && (n.member() || n.Known.Removed.IsZero() || c.isVoter(n))
+		seen.Installed = seen.Installed || !n.answered.IsZero()
+		if n.Answers() { // otherwise the diagnosis has its faults
 			seen.Hardware = n.hardware
 			seen.BMCKey = n.bmcKey
-		}
-		if object := n.object(); object != nil {
-			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready, Pressure: object.Pressure, Cordoned: object.Ours && !n.working}
-			seen.Object.HasPodCIDR, seen.Object.NetworkUp = object.HasPodCIDR, object.NetworkUp
 		}
 		o.Nodes = append(o.Nodes, seen)
 	}
@@ -103,7 +48,7 @@ func (c *cluster) judge() map[string][]verdict.Finding {
 }
 
 func (c *cluster) isVoter(n *node) bool {
-	return slices.ContainsFunc(c.etcd.Members, func(m talos.Member) bool { return m.ID == n.vitals.Member.MemberID })
+	return slices.ContainsFunc(c.Etcd.Members, func(m talos.Member) bool { return m.ID == c.Etcd.Status[n.Name].MemberID })
 }
 
 // precedence has the reasons that findings can give, the most telling first.
@@ -165,7 +110,7 @@ func (c *cluster) health() api.ClusterHealth {
 	for _, n := range c.nodes {
 		healths[n.Name] = n.health
 	}
-	v, disturbed := c.verdict, slices.ContainsFunc(c.nodes, func(n *node) bool { return n.controlPlane && n.working })
+	v, disturbed := c.verdict, slices.ContainsFunc(c.nodes, func(n *node) bool { return n.ControlPlane && n.InJob })
 	v.Findings = nil
 	for _, f := range c.verdict.Findings {
 		switch h := healths[f.Node]; {
@@ -182,9 +127,9 @@ func (c *cluster) health() api.ClusterHealth {
 		v.Findings = append(v.Findings, f)
 	}
 	v.Status = verdict.StatusOf(v.Findings)
-	h := describe(c.name, v)
+	h := describe(c.Name, v)
 	h.Quorum = c.findQuorum()
-	if h.Status == api.ClusterHealthy && slices.ContainsFunc(c.nodes, func(n *node) bool { return n.working }) {
+	if h.Status == api.ClusterHealthy && slices.ContainsFunc(c.nodes, func(n *node) bool { return n.InJob }) {
 		h.Status = api.ClusterProgressing
 	}
 	return h

@@ -26,11 +26,11 @@ func TestTheVerdictOnAClusterAllowsForJobsAndForWhatCannotBeSeen(t *testing.T) {
 			func(s *site) { s.accessErr = errors.New("sops has no key"); s.restart() }, api.ClusterUnknown, []string{"unreachable", "unreachable", "unreachable"},
 		},
 		"etcd is nearly full": {
-			func(s *site) { s.change(0, func(v *talos.Vitals) { v.EtcdQuota, v.Member.DBSize = 1000, 900 }) }, api.ClusterHealthy, []string{"etcd-size"},
+			func(s *site) { s.change(0, func(v *vitals) { v.EtcdQuota, v.Member.DBSize = 1000, 900 }) }, api.ClusterHealthy, []string{"etcd-size"},
 		},
 		"a CA expires": {
 			func(s *site) {
-				s.change(0, func(v *talos.Vitals) {
+				s.change(0, func(v *vitals) {
 					v.Certificates = []talos.Certificate{{Name: "etcd-ca", NotAfter: time.Now().Add(time.Hour)}}
 				})
 			}, api.ClusterHealthy, []string{"certificate-expires"},

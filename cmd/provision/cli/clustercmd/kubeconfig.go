@@ -41,7 +41,7 @@ inventory error; 3 the file exists.`,
   provision cluster kubeconfig k8s-prod --out ~/.kube/config --merge`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			r, err := a.OpenCluster(cmd.Context())
+			r, err := a.OpenControlPlanes(cmd.Context())
 			if err != nil {
 				return err
 			}

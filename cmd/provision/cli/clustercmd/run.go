@@ -91,7 +91,9 @@ func installNodes(ctx context.Context, s *session.Session, request api.RunReques
 		Duty: unlessDry(s, daemon.Boots), Read: func() error { return choose(s) }, Kubeconfig: f.Kubeconfig,
 	}, func(ctx context.Context, d session.Daemon) error {
 		if f.Compares || f.DryRun {
-			ctx = memo.RememberDials(ctx)
+			var end func()
+			ctx, end = memo.Share(ctx)
+			defer end()
 		}
 		if f.Compares && !d.Own() {
 			early := startComparison(ctx, d.DaemonAPI, request.Cluster)

@@ -105,6 +105,21 @@ func (a *App) ConfigFile() string { return cmp.Or(a.Flags.Config, settings.Find(
 
 // OpenCluster reads the inventory, and the talosconfig that it names for the cluster.
 func (a *App) OpenCluster(ctx context.Context) (*health.Cluster, error) {
+	return a.openCluster(ctx, func(nodes []inventory.Node) []inventory.Node { return nodes })
+}
+
+// OpenControlPlanes is OpenCluster without the workers whose configs are generated, so that those are not rendered.
+func (a *App) OpenControlPlanes(ctx context.Context) (*health.Cluster, error) {
+	return a.openCluster(ctx, func(nodes []inventory.Node) []inventory.Node {
+		isWorker := func(n inventory.Node) bool { return n.GeneratesConfig() && n.MachineType() == "worker" }
+		if others := slices.DeleteFunc(slices.Clone(nodes), isWorker); len(others) > 0 {
+			return others
+		}
+		return nodes
+	})
+}
+
+func (a *App) openCluster(ctx context.Context, narrow func([]inventory.Node) []inventory.Node) (*health.Cluster, error) {
 	if err := a.NeedCluster(ctx); err != nil {
 		return nil, err
 	}
@@ -120,7 +135,7 @@ func (a *App) OpenCluster(ctx context.Context) (*health.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := health.Open(a.Flags.Cluster, nodes, machineconfig.Source{Inventory: c.Inventory})
+	r, err := health.Open(a.Flags.Cluster, narrow(nodes), machineconfig.Source{Inventory: c.Inventory})
 	if err != nil {
 		return nil, err // like every error without a status, it ends the command as one of configuration
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/api/client"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
@@ -140,15 +141,20 @@ func clusterHealth(ctx context.Context, s *session.Session, r *health.Cluster, t
 		}
 		a.Meanwhile(func() string { return fmt.Sprint(doing.Load()) }, do)
 	}
+	// The diagnosis uses the answers of the last inspection, so that both describe the same moment.
+	seen, endSeen := memo.Share(ctx)
+	defer func() { endSeen() }()
 	work(func() {
 		const pause = 3 * time.Second
 		causes := causeWatch{s: s, deadline: deadline}
-		for nodes = r.Inspect(ctx); waits && r.Status() == verdict.Unhealthy && time.Until(deadline) > pause; nodes = r.Inspect(ctx) {
-			failed, _ := r.Check(ctx, timeout, progress) // it only repeats the first finding
-			if progress("waiting: " + cmp.Or(causes.describe(ctx, nodes), failed.Error)); clock.Sleep(ctx, pause) != nil {
+		for nodes = r.Inspect(seen); waits && r.Status() == verdict.Unhealthy && time.Until(deadline) > pause; nodes = r.Inspect(seen) {
+			failed, _ := r.Check(seen, timeout, progress) // it only repeats the first finding
+			if progress("waiting: " + cmp.Or(causes.describe(seen, nodes), failed.Error)); clock.Sleep(ctx, pause) != nil {
 				return
 			}
 			timeout = max(time.Until(deadline), pause)
+			endSeen()
+			seen, endSeen = memo.Share(ctx) //nolint:fatcontext // each one derives from ctx
 		}
 	})
 	isDecided := r.Status() == verdict.Unhealthy // otherwise Talos' own check may take long
@@ -157,11 +163,14 @@ func clusterHealth(ctx context.Context, s *session.Session, r *health.Cluster, t
 			return err
 		}
 	}
-	work(func() { check, err = r.Check(ctx, timeout, progress) })
+	work(func() { check, err = r.Check(seen, timeout, progress) })
 	if err != nil {
 		return err
 	}
-	report := diagnoseReport(ctx, s, addHardwareFaults(ctx, s, r.Report(check, nodes)))
+	if !isDecided && !check.Passed { // something may have failed since the inspection
+		endSeen()
+	}
+	report := diagnoseReport(seen, s, addHardwareFaults(ctx, s, r.Report(check, nodes)))
 	if !asJSON && isDecided {
 		if err := printNodeHealth(a.Out, report.listNodes(), wide); err != nil {
 			return err

@@ -42,7 +42,10 @@ func diagnoseReport(ctx context.Context, s *session.Session, report health.Repor
 		return result
 	}
 
-	err := s.WithDaemon(memo.RememberDials(ctx), needToDiagnose(s), func(ctx context.Context, d session.Daemon) (err error) {
+	ctx, end := memo.Share(ctx)
+	defer end()
+
+	err := s.WithDaemon(ctx, needToDiagnose(s), func(ctx context.Context, d session.Daemon) (err error) {
 		if d.Own() { // a serving daemon has its own comparison
 			s.Meanwhile(func() string { return "comparing the running nodes with the inventory" }, func() { _, err = d.Compare(ctx, report.Cluster) })
 		}
@@ -84,7 +87,7 @@ func (w *causeWatch) describe(ctx context.Context, nodes []health.Node) string {
 
 	var causes []string
 
-	err := w.s.WithDaemon(memo.RememberDials(ctx), needToDiagnose(w.s), func(ctx context.Context, d session.Daemon) error {
+	err := w.s.WithDaemon(ctx, needToDiagnose(w.s), func(ctx context.Context, d session.Daemon) error {
 		c, err := d.Diagnose(ctx, w.s.Flags.Cluster)
 
 		for _, b := range c.Blockers {

@@ -52,7 +52,10 @@ func ownAPI(host string) string {
 // firstControlPlane returns a member that the inventory makes a control plane, with its config.
 func (u *Upgrade) firstControlPlane() (inventory.Node, machineconfig.Config, bool) {
 	for _, n := range u.Live.Members() {
-		if config, ok, err := u.source(u.Inventory).Read(n); err == nil && ok && config.ControlPlane() && n.IP != "" {
+		if is, _ := u.source(u.Inventory).IsControlPlane(n); !is || n.IP == "" {
+			continue
+		}
+		if config, ok, err := u.source(u.Inventory).Read(n); err == nil && ok {
 			return n, config, true
 		}
 	}

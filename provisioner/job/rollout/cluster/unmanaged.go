@@ -9,7 +9,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/cluster/unmanaged"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
-	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 // membersTimeout limits a request for the members of etcd or Kubernetes. Neither answers without a quorum.
@@ -51,7 +51,7 @@ func (u *Upgrade) FindUnmanaged(ctx context.Context) ([]unmanaged.Member, error)
 }
 
 // listObjects returns nil if this host cannot list the Nodes. The plans report that.
-func (u *Upgrade) listObjects(ctx context.Context, timeout time.Duration) []kubernetes.Node {
+func (u *Upgrade) listObjects(ctx context.Context, timeout time.Duration) []workloads.KubernetesNode {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	api, err := u.connect(ctx)

@@ -1,21 +1,24 @@
-package probe
+package sweep
 
 import (
 	"context"
 	"encoding/base64"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
+	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // issuing is a control plane that hands out a kubeconfig.
 type issuing struct {
-	Talos
+	Directory
 	server *httptest.Server
 	token  string
 }
@@ -37,14 +40,14 @@ func TestARejectedKubeconfigIsFetchedAgainInEachSweep(t *testing.T) {
 	}))
 	defer server.Close()
 	controlPlane := &issuing{server: server, token: "old"}
-	c := &cluster{nodes: []*node{{talos: controlPlane, controlPlane: true, vitals: talos.Vitals{Running: talos.Running{Reached: true}}}}}
+	c := &Cluster{Timeout: time.Minute, Members: []*Member{{Directory: controlPlane, ControlPlane: true, Running: talos.Running{Reached: true}}}}
 	for range 3 {
-		if c.listNodes(t.Context()); c.objects != nil {
-			t.Fatal("the old kubeconfig is accepted")
+		if c.ReadNodes(t.Context()); !errors.Is(c.NodesErr, kubernetes.ErrUnauthorized) {
+			t.Fatalf("the old kubeconfig gets the error %v", c.NodesErr)
 		}
 	}
 	controlPlane.token = "new"
-	if c.listNodes(t.Context()); c.objects["n0"] == nil {
-		t.Error("the Nodes are not listed with the new kubeconfig")
+	if c.ReadNodes(t.Context()); len(c.Nodes) != 1 {
+		t.Errorf("the Nodes are not listed with the new kubeconfig: %v", c.NodesErr)
 	}
 }
