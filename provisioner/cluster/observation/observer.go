@@ -51,7 +51,7 @@ type Observer struct {
 	Config func(inventory.Node) (machineconfig.Config, bool)
 	// Leases returns the addresses that our DHCP gave to each MAC, the latest first. It may be nil.
 	Leases func() map[string][]netip.Addr
-	// Nodes lists the Kubernetes Nodes of a node's cluster, with a kubeconfig from a control plane. It may be nil.
+	// Nodes lists the Kubernetes Nodes of a node's cluster, as ListNodes does. It may be nil.
 	Nodes func(ctx context.Context, n inventory.Node, controlPlane string) ([]Registration, error)
 
 	registered sync.Map // a *registrationCache for each cluster
@@ -155,22 +155,17 @@ func (o *Observer) gather(ctx context.Context, t Target) (m *Machine, seen []sig
 		m.BMCErr, t.BMC, t.NoBMC = ErrNoBMC, nil, true
 	}
 	// The BMC and the node are asked at the same time. Otherwise the timeouts of a silent one would add up.
-	atIP := make(chan []sighting, 1)
+	atIP, probed := make(chan []sighting, 1), make(chan struct{})
 	away := o.staysAway(ctx, t)
-	if away {
-		t.NoBMC = true
+	if t.NoBMC = t.NoBMC || away; away || n.IP == "" {
 		close(atIP)
+		close(probed)
 	} else {
-		go func() { atIP <- o.askAtIP(ctx, t) }()
+		go func() { atIP <- o.askAtIP(ctx, t, probed) }()
 	}
-	if t.BMC != nil {
-		o.askBMC(ctx, m, t.BMC)
-	}
-	seen = <-atIP
-	needsBMC := t.BMC != nil || !o.identifiedWithoutBMC(n, seen)
-	if needsBMC && t.BMC == nil && !t.NoBMC && o.Identify != nil {
-		o.askBMC(ctx, m, o.Identify)
-	}
+	stopLooking := o.lookAhead(ctx, t, probed)
+	defer stopLooking()
+	seen, needsBMC := o.askBMCBeside(ctx, m, t, probed, atIP)
 	m.Facts = o.factsOf(m, seen)
 	m.Known = o.Known.Find(n, m.Facts)
 	if m.Record, err = m.Known.Record(o.State); err != nil {
@@ -183,7 +178,37 @@ func (o *Observer) gather(ctx context.Context, t Target) (m *Machine, seen []sig
 	if !away {
 		seen = o.search(ctx, m, t, seen)
 	}
+	if needsBMC && t.BMC == nil && o.Identify == nil {
+		o.learnIfShown(m, seen)
+	}
 	return m, seen, nil
+}
+
+// askBMCBeside returns the answer at the ip. It spares a BMC that the target does not ask for, unless nothing else identifies
+// the machine, or is likely to.
+func (o *Observer) askBMCBeside(
+	ctx context.Context, m *Machine, t Target, probed <-chan struct{}, atIP <-chan []sighting,
+) (seen []sighting, needsBMC bool) {
+	if t.BMC != nil {
+		o.askBMC(ctx, m, t.BMC)
+
+		return <-atIP, true
+	}
+
+	mayAsk := !t.NoBMC && o.Identify != nil
+	if mayAsk && hesitates(ctx, probed) && !o.identifiedWithoutBMC(t.Node, nil) {
+		o.askBMC(ctx, m, o.Identify)
+
+		mayAsk = false
+	}
+
+	seen = <-atIP
+
+	if needsBMC = !o.identifiedWithoutBMC(t.Node, seen); needsBMC && mayAsk {
+		o.askBMC(ctx, m, o.Identify)
+	}
+
+	return seen, needsBMC
 }
 
 // factsOf returns the newest report of a machine's BMC. Without a BMC, it returns what its Talos shows, so
@@ -199,12 +224,17 @@ func (o *Observer) factsOf(m *Machine, seen []sighting) identity.Facts {
 	return facts
 }
 
-func (o *Observer) askAtIP(ctx context.Context, t Target) []sighting {
-	seen := o.ask(ctx, t.Node, nil, t.Node.IP)
-	if t.Answers != nil && len(seen) > 0 && (seen[0].probe.State == talos.Maintenance || seen[0].probe.State == talos.Configured) {
+// askAtIP closes probed as soon as it knows whether a Talos is there.
+func (o *Observer) askAtIP(ctx context.Context, t Target, probed chan<- struct{}) []sighting {
+	probe := o.probe(ctx, t.Node, t.Node.IP)
+	close(probed)
+
+	seen := o.identifyAt(ctx, t.Node, t.Node.IP, probe)
+	if t.Answers != nil && (probe.State == talos.Maintenance || probe.State == talos.Configured) {
 		t.Answers()
 	}
-	return seen
+
+	return []sighting{seen}
 }
 
 func (o *Observer) askBMC(ctx context.Context, m *Machine, identify Identify) {

@@ -30,6 +30,6 @@ func (o *Observer) staysAway(ctx context.Context, t Target) bool {
 	ctx, cancel := context.WithTimeout(ctx, removedTimeout)
 	defer cancel()
 	found := o.Known.Find(t.Node, identity.Facts{})
-	hosts := []string{t.Node.IP, found.Address, o.leaseOf(&Machine{Node: t.Node, Known: found})}
-	return !slices.ContainsFunc(hosts, func(host string) bool { return host != "" && o.Probe(ctx, host).State != talos.Unreachable })
+	hosts := o.leadsOf(&Machine{Node: t.Node, Known: found}).List()
+	return !slices.ContainsFunc(hosts, func(host string) bool { return o.Probe(ctx, host).State != talos.Unreachable })
 }

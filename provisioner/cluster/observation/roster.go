@@ -1,7 +1,6 @@
 package observation
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -83,11 +82,35 @@ func (r roster) hostsNamed(name string) (hosts []string) {
 // where to ask.
 const rosterAge = 15 * time.Second
 
-// rosterCache has the last roster of a cluster.
+// rosterCache has the last lists and the last roster of a cluster.
 type rosterCache struct {
 	turn chan struct{} // whoever has put a value into it may use the other fields
 	read time.Time
 	roster
+
+	listed     time.Time
+	discovered []talos.ClusterMember
+	lists      Lists
+}
+
+// lockCache returns nil if ctx ends first.
+func (o *Observer) lockCache(ctx context.Context, cluster string) (_ *rosterCache, release func()) {
+	o.mu.Lock()
+	if o.rosters == nil {
+		o.rosters = map[string]*rosterCache{}
+	}
+	cache := o.rosters[cluster]
+	if cache == nil {
+		cache = &rosterCache{turn: make(chan struct{}, 1)}
+		o.rosters[cluster] = cache
+	}
+	o.mu.Unlock()
+	select {
+	case cache.turn <- struct{}{}:
+		return cache, func() { <-cache.turn }
+	case <-ctx.Done():
+		return nil, nil
+	}
 }
 
 // roster returns the members of a node's cluster.
@@ -96,24 +119,17 @@ func (o *Observer) roster(ctx context.Context, n inventory.Node) roster {
 	if lister == nil {
 		return roster{}
 	}
-	o.mu.Lock()
-	if o.rosters == nil {
-		o.rosters = map[string]*rosterCache{}
-	}
-	cache := o.rosters[n.Cluster]
+	cache, release := o.lockCache(ctx, n.Cluster)
 	if cache == nil {
-		cache = &rosterCache{turn: make(chan struct{}, 1)}
-		o.rosters[n.Cluster] = cache
-	}
-	o.mu.Unlock()
-	select {
-	case cache.turn <- struct{}{}:
-		defer func() { <-cache.turn }()
-	case <-ctx.Done():
 		return roster{}
 	}
+	defer release()
 	if time.Since(cache.read) >= rosterAge {
-		next := o.identify(ctx, n, o.listMembers(ctx, n, lister, o.seeds(n.Cluster, lister)), cache.roster)
+		discovered := cache.discovered
+		if time.Since(cache.listed) >= rosterAge {
+			discovered = o.listMembers(ctx, n, lister, func(string) {})
+		}
+		next := o.identify(ctx, n, discovered, cache.roster)
 		if ctx.Err() != nil {
 			return roster{}
 		}
@@ -122,53 +138,16 @@ func (o *Observer) roster(ctx context.Context, n inventory.Node) roster {
 	return cache.roster
 }
 
-// maxSeeds is how many nodes of the inventory are asked for the members, beside the endpoints.
-const maxSeeds = 8
-
-// seeds returns where a cluster is asked: at the endpoints of its talosconfig, and at some of its nodes,
-// control planes first.
-func (o *Observer) seeds(cluster string, lister Admin) []string {
-	var first, rest []string
-	for _, n := range o.Fleet.cluster(cluster) {
-		switch host := cmp.Or(n.IP, o.Known.Find(n, identity.Facts{}).Address); {
-		case host == "", Removed(o.Known, n):
-		case o.PlannedRole(n) == ControlPlane:
-			first = append(first, host)
-		default:
-			rest = append(rest, host)
-		}
-	}
-	hosts := slices.Concat(first, rest)
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lister.Endpoints(), hosts[:min(len(hosts), maxSeeds)]))))
-}
-
-// listMembers joins the lists of all seeds that answer.
-func (o *Observer) listMembers(ctx context.Context, n inventory.Node, lister Admin, seeds []string) []member {
-	lists := make([][]talos.ClusterMember, len(seeds))
-	_ = each(ctx, seeds, func(i int, host string) error { // the caller looks at ctx
-		if o.probe(ctx, n, host).State == talos.Configured { // it gives up sooner
-			lists[i], _ = lister.Members(ctx, host) // without an answer, the members stay unknown
-		}
-		return nil
-	})
-	var members []member
-	listed := map[string]bool{}
-	for _, one := range slices.Concat(lists...) {
-		if m := (member{ClusterMember: one}); !listed[m.key()] {
-			members, listed[m.key()] = append(members, m), true
-		}
-	}
-	return members
-}
-
 // identify asks the members for their machines, except those that have answered for an earlier roster.
-func (o *Observer) identify(ctx context.Context, n inventory.Node, members []member, earlier roster) roster {
+func (o *Observer) identify(ctx context.Context, n inventory.Node, listed []talos.ClusterMember, earlier roster) roster {
 	answered := map[string]member{}
 	for _, m := range earlier.members {
 		answered[m.key()] = m
 	}
-	candidates := make([]identity.Candidate, len(members))
-	_ = each(ctx, members, func(i int, m member) error { // the caller looks at ctx
+	members := make([]member, len(listed))
+	candidates := make([]identity.Candidate, len(listed))
+	_ = each(ctx, listed, func(i int, one talos.ClusterMember) error { // the caller looks at ctx
+		m := member{ClusterMember: one}
 		if m.host, m.facts = answered[m.key()].host, answered[m.key()].facts; m.host == "" {
 			addresses := slices.DeleteFunc(slices.Clone(m.Addresses), func(a string) bool { return a == n.VIP })
 			seen := o.ask(ctx, n, nil, addresses...)

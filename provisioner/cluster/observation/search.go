@@ -1,7 +1,10 @@
 package observation
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -45,22 +48,46 @@ func (o *Observer) ask(ctx context.Context, n inventory.Node, seen []sighting, h
 		}
 	}
 	_ = each(ctx, seen[before:], func(i int, s sighting) error { // Observe reports the end of ctx
-		if s.probe = o.probe(ctx, n, s.host); s.probe.State == talos.Configured {
-			if admin := o.Admin(n); admin != nil {
-				s.running = o.inspect(ctx, admin, s.host)
-			}
-		}
-		seen[before+i] = s
+		seen[before+i] = o.identifyAt(ctx, n, s.host, o.probe(ctx, n, s.host))
 		return nil
 	})
 	return seen
 }
 
-// probe offers the credentials of a node's cluster, so that a configured node is asked over the probe's connection.
+// identifyAt adds what a configured Talos says about itself to the result of a probe.
+func (o *Observer) identifyAt(ctx context.Context, n inventory.Node, host string, probe talos.Observation) sighting {
+	s := sighting{host: host, probe: probe}
+	if probe.State != talos.Configured {
+		return s
+	}
+
+	if admin := o.Admin(n); admin != nil {
+		s.running = o.inspect(ctx, admin, host)
+	}
+
+	return s
+}
+
+// probe offers the credentials of a node's cluster, so that a configured node is asked over the probe's connection. It
+// waits only once for a silent host, also for one that accepts the connection and then says nothing.
 func (o *Observer) probe(ctx context.Context, n inventory.Node, host string) talos.Observation {
 	client, _ := o.Admin(n).(talos.Admin) // a simulated one has no connections
 
-	return o.Probe(talos.Offer(ctx, client.Access), host)
+	seen := talos.Observation{Host: host}
+
+	_, err := memo.Dial(ctx, net.JoinHostPort(host, "probe"), func() (struct{}, error) {
+		if seen = o.Probe(talos.Offer(ctx, client.Access), host); seen.State != talos.Unreachable {
+			return struct{}{}, nil
+		}
+		if errors.Is(ctx.Err(), context.Canceled) {
+			return struct{}{}, ctx.Err()
+		}
+
+		return struct{}{}, seen.Err
+	})
+	seen.Err = cmp.Or(seen.Err, err)
+
+	return seen
 }
 
 // inspect is for a host that has just answered a probe, so a timeout is more likely the load of this host or of the network.
@@ -73,8 +100,8 @@ func (o *Observer) inspect(ctx context.Context, admin Admin, host string) talos.
 	return running
 }
 
-// search looks for a machine that is not at its ip. It asks where the machine was last, at its leases,
-// at the addresses of its machine config, and at those of the cluster's members.
+// search looks for a machine that is not at its ip. It asks at its Leads and at the addresses of its machine
+// config. Last it asks all members of its cluster for their machines.
 func (o *Observer) search(ctx context.Context, m *Machine, t Target, seen []sighting) []sighting {
 	n := m.Node
 	found := func() bool {
@@ -85,7 +112,8 @@ func (o *Observer) search(ctx context.Context, m *Machine, t Target, seen []sigh
 	if found() {
 		return seen
 	}
-	seen = o.ask(ctx, n, seen, slices.Concat(t.Hosts, []string{m.Record.Address, m.Known.Address, o.leaseOf(m)})...)
+	leads := o.leadsOf(m, t.Hosts...)
+	seen = o.ask(ctx, n, seen, leads.List()...)
 	if found() || m.Powered() == No && !t.Loss && !o.unfinished(n) { // only its cluster can tell that such a node is no member
 		return seen
 	}
@@ -103,6 +131,11 @@ func (o *Observer) search(ctx context.Context, m *Machine, t Target, seen []sigh
 			return seen
 		}
 	}
+	leads.Lists = o.readLists(ctx, n)
+	if seen = o.askListed(ctx, m, seen, leads.List()); found() {
+		m.Listed = Yes
+		return seen
+	}
 	roster := o.roster(ctx, n)
 	m.Listed, m.Role = roster.lists(m)
 	own := len(seen)
@@ -110,6 +143,22 @@ func (o *Observer) search(ctx context.Context, m *Machine, t Target, seen []sigh
 	for i := own; i < len(seen); i++ {
 		seen[i].foreign = !seen[i].shows(n.Facts(), m.Facts)
 	}
+	return seen
+}
+
+// askListed adds only the answers that may be the machine's. Its cluster's lists may be old, or mean another of that name.
+func (o *Observer) askListed(ctx context.Context, m *Machine, seen []sighting, hosts []string) []sighting {
+	n := m.Node
+	asked := o.ask(ctx, n, slices.Clone(seen), hosts...)
+
+	for _, s := range asked[len(seen):] {
+		s.foreign = !s.shows(n.Facts(), m.Facts)
+
+		if !s.foreign || s.shows(m.Known.Facts) || o.Fleet.IsNode(n, s.facts()) {
+			seen = append(seen, s)
+		}
+	}
+
 	return seen
 }
 
@@ -122,17 +171,16 @@ func (s sighting) isBy(facts ...identity.Facts) bool {
 // leaseAge is how long the leases are kept, because reading all of them for each node would be slow.
 const leaseAge = time.Second
 
-// leaseOf returns the latest address that our DHCP gave to a card of the machine, or "".
-func (o *Observer) leaseOf(m *Machine) string {
+func (o *Observer) readLeases() map[string][]netip.Addr {
 	if o.Leases == nil {
-		return ""
+		return nil
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if time.Since(o.leased) >= leaseAge {
 		o.leases, o.leased = o.Leases(), time.Now()
 	}
-	return FindLease(o.leases, m.Node, m.Record, m.Facts, m.Known.Facts)
+	return o.leases
 }
 
 // FindLease returns the latest address that our DHCP gave to a card of a node, or "". The card that it has booted from comes first.

@@ -15,33 +15,18 @@ import (
 // one do not add up.
 const headStart = 500 * time.Millisecond
 
-// listAddresses returns where a member may be, the likeliest address first: at its ip, where it was last, at its lease, and
-// where its cluster lists it.
-func (c *Cluster) listAddresses(m *Member) (hosts []string) {
+// listAddresses returns where a member may be, the likeliest address first.
+func (c *Cluster) listAddresses(m *Member, lists func() observation.Lists) []string {
 	if m.IsLocated {
 		return []string{m.Host}
 	}
 
-	all := []string{m.IP, m.Host, m.Known.Address, m.Record.Address}
-	all = append(all, observation.FindLease(c.Leases, m.Node, m.Record, m.Known.Facts))
+	return observation.Leads{Node: m.Node, Seen: []string{m.Host}, Known: m.Known, Record: m.Record, Leases: c.Leases, Lists: lists()}.List()
+}
 
-	if m.Object != nil {
-		all = append(all, m.Object.Addresses...)
-	}
-
-	for _, listed := range c.Discovered {
-		if observation.IsListed([]talos.ClusterMember{listed}, m.Name) {
-			all = append(all, listed.Addresses...)
-		}
-	}
-
-	for _, host := range all {
-		if host != "" && host != m.VIP && !slices.Contains(hosts, host) {
-			hosts = append(hosts, host)
-		}
-	}
-
-	return hosts
+// indexLists returns what the cluster has last said about the addresses of its members.
+func (c *Cluster) indexLists() observation.Lists {
+	return observation.IndexLists(c.Discovered, observation.RegistrationsOf(c.Nodes))
 }
 
 // readDiscovery asks Talos for its list, which still has the members' addresses when Kubernetes does not answer.

@@ -83,6 +83,8 @@ func (c *Cluster) Sweep(ctx context.Context, o Options) {
 func (c *Cluster) askMembers(ctx context.Context, isDue func(*Member) bool) {
 	var asking sync.WaitGroup
 
+	lists := sync.OnceValue(c.indexLists)
+
 	for _, m := range c.Members {
 		if m.Talos == nil {
 			m.Running, m.Foreign = talos.Running{}, ""
@@ -92,7 +94,7 @@ func (c *Cluster) askMembers(ctx context.Context, isDue func(*Member) bool) {
 			asking.Go(func() {
 				defer func() { <-c.Turns }()
 
-				m.locate(ctx, c.listAddresses(m))
+				m.locate(ctx, c.listAddresses(m, lists))
 			})
 		}
 	}

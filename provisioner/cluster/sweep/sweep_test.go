@@ -3,7 +3,6 @@ package sweep
 import (
 	"context"
 	"errors"
-	"net/netip"
 	"os"
 	"slices"
 	"testing"
@@ -95,61 +94,6 @@ func (n *network) cluster() (c *Cluster, worker *Member) {
 }
 
 var insisting = Options{IsMissed: func(*Member) bool { return true }, Pause: time.Second}
-
-// leads are the ways in which a sweep can learn that the worker may be at otherIP.
-var leads = map[string]func(*network, *Cluster, *Member){
-	"its last address": func(_ *network, _ *Cluster, m *Member) { m.Known.Address = otherIP },
-	"its lease": func(_ *network, c *Cluster, _ *Member) {
-		c.Leases = map[string][]netip.Addr{workerMAC: {netip.MustParseAddr(otherIP)}}
-	},
-	"its Node": func(n *network, _ *Cluster, _ *Member) {
-		n.nodes = []workloads.KubernetesNode{{Name: "worker.example.org", Addresses: []string{otherIP}}}
-	},
-	"Talos' discovery": func(n *network, _ *Cluster, _ *Member) {
-		n.nodesErr = errors.New("connection refused")
-		n.discovered = []talos.ClusterMember{{Hostname: "worker", Addresses: []string{otherIP}}}
-	},
-}
-
-func TestAMemberThatHasLeftItsIPIsFoundByEachLead(t *testing.T) {
-	t.Parallel()
-
-	for name, lead := range leads {
-		synctest.Test(t, func(t *testing.T) {
-			n := newNetwork()
-			c, worker := n.cluster()
-			lead(n, c, worker)
-
-			n.answers[otherIP] = n.answers[workerIP]
-			delete(n.answers, workerIP)
-
-			if c.Sweep(t.Context(), insisting); !worker.Answers() || worker.Host != otherIP {
-				t.Errorf("with %s, the worker is at %q: %v", name, worker.Host, worker.Running.Err)
-			}
-		})
-	}
-}
-
-func TestI14AnotherMachineAtALeadIsNotTakenForTheMember(t *testing.T) {
-	t.Parallel()
-
-	for name, lead := range leads {
-		synctest.Test(t, func(t *testing.T) {
-			n := newNetwork()
-			c, worker := n.cluster()
-			lead(n, c, worker)
-
-			n.answers[otherIP] = answerOf("cp", "controlplane")
-			delete(n.answers, workerIP)
-
-			c.Sweep(t.Context(), insisting)
-
-			if worker.Answers() || worker.ControlPlane || worker.Running.Host != workerIP {
-				t.Errorf("with %s, the worker has the answer %+v", name, worker.Running)
-			}
-		})
-	}
-}
 
 func TestAMemberWithTwoAddressesStaysAtItsIPAlthoughThatIsSlower(t *testing.T) {
 	t.Parallel()

@@ -35,6 +35,7 @@ func (c *Cluster) networkClients() Clients {
 			return &observation.Observer{
 				Probe: talos.Prober{Timeout: min(c.CallTimeout, probeTimeout)}.Probe,
 				Admin: observation.Admins(c.Access, c.CallTimeout), Config: observation.Configs(machineconfig.Source{Inventory: c.Inventory}),
+				Nodes: c.listNodes,
 			}
 		},
 	}

@@ -78,7 +78,7 @@ type Clients struct {
 	Talos func(n inventory.Node, confirm func(identity.Facts) error) Talos
 	// Disks is for nodes in maintenance mode. It may be nil.
 	Disks preflight.DiskProber
-	// Observer returns a new observer that has only Probe, Admin and Config.
+	// Observer returns a new observer that has only Probe, Admin, Config and Nodes.
 	Observer func() *observation.Observer
 	// Kubernetes is nil if the API is to be reached with a kubeconfig.
 	Kubernetes Kubernetes

@@ -25,6 +25,22 @@ func (c *Cluster) Observer() (*observation.Observer, error) {
 	return o, err
 }
 
+// listNodes implements observation.Observer.Nodes.
+func (c *Cluster) listNodes(ctx context.Context, n inventory.Node, controlPlane string) ([]observation.Registration, error) {
+	if c.KubeconfigFile == "" {
+		return observation.ListNodes(ctx, c.Talos(n), controlPlane)
+	}
+
+	api, err := c.Kubernetes(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	objects, err := api.Nodes(ctx)
+
+	return observation.RegistrationsOf(objects), err
+}
+
 // Observe observes one machine anew.
 func (c *Cluster) Observe(ctx context.Context, t observation.Target) (*observation.Machine, error) {
 	observer, err := c.Observer()

@@ -151,6 +151,9 @@ func OpenWith(name string, nodes []inventory.Node, source machineconfig.Source, 
 	running.observer = &observation.Observer{
 		Fleet: observation.NewFleet(nodes), Known: machines.New(nil, nil), Probe: talos.Prober{}.Probe,
 		Admin: func(inventory.Node) observation.Admin { return admin }, Config: configs,
+		Nodes: func(ctx context.Context, _ inventory.Node, controlPlane string) ([]observation.Registration, error) {
+			return observation.ListNodes(ctx, admin, controlPlane)
+		},
 	}
 	return running, nil
 }
