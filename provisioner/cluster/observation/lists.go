@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
@@ -32,12 +32,14 @@ func (o *Observer) readLists(ctx context.Context, n inventory.Node) Lists {
 	}
 
 	var (
-		nodes []Registration
-		first sync.Once
+		nodes   []Registration
+		isAsked atomic.Bool
 	)
 
 	readNodes := func(controlPlane string) {
-		first.Do(func() { nodes = o.glanceAtNodes(ctx, n, controlPlane) })
+		if !isAsked.Swap(true) {
+			nodes = o.glanceAtNodes(ctx, n, controlPlane)
+		}
 	}
 
 	discovered := o.listMembers(ctx, n, lister, readNodes)

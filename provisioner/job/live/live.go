@@ -64,8 +64,15 @@ type Cluster struct {
 	reloaded *inventory.Tree
 	// observed has the machines that Identify has seen, by node ID.
 	observed map[string]*observation.Machine
-	// moved has the addresses that a config change has given to nodes, by node name.
+	// moved has the addresses that nodes have got since Identify, by node name.
 	moved map[string]string
+
+	// searches has the observer that the calls of Locate share.
+	searches struct {
+		sync.Mutex
+		observer *observation.Observer
+		began    time.Time
+	}
 }
 
 // New contacts nothing.

@@ -124,7 +124,7 @@ func (c *Cluster) FindMember(match func(inventory.Node) bool) (inventory.Node, b
 	return members[i], true
 }
 
-// MoveMember notes the address that a config change has given to a node.
+// MoveMember notes the address that a node has got, from its config or from DHCP.
 func (c *Cluster) MoveMember(name, host string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

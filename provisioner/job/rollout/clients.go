@@ -20,6 +20,9 @@ type Talos interface {
 	verdict.EtcdAPI
 	// Inspect returns what a node reports about itself. Its Err says why something is missing.
 	Inspect(ctx context.Context, host string) talos.Running
+	// Locate looks for a node that may have left its last address. It returns where the node has proven its identity, or "".
+	// Options.Members has it there from then on.
+	Locate(ctx context.Context, node, last string) string
 	Details(ctx context.Context, host string) (talos.Details, error)
 	ForfeitLeadership(ctx context.Context, host string) error
 	Health(ctx context.Context, host string, request talos.HealthRequest, progress func(string)) error

@@ -91,7 +91,7 @@ func (n *node) enterInstalling(ctx context.Context, bootID string) error {
 	if err != nil {
 		return err
 	}
-	ordered, message := orderedIn(bootID, notes[n.record.Host], n.record), "installing "+n.record.Image
+	ordered, message := orderedIn(bootID, notes.find(n.record.Host, bootID), n.record), "installing "+n.record.Image
 	if ordered != "" {
 		message = "checking whether it has installed " + ordered
 	}

@@ -17,7 +17,7 @@ func (k talosUpgrade) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 		return Plan{}, nil, err
 	}
 	for i, m := range s.Machines {
-		s.Machines[i].orderNote = notes[m.Host]
+		s.Machines[i].orderNote = notes.find(m.Host, m.Running.BootID)
 	}
 	k.r.findRecoveries(s)
 	k.r.findRepairs(ctx, s)

@@ -27,6 +27,17 @@ func (w *world) reachable(host string) (err error) {
 	return err
 }
 
+// Locate finds a node wherever it runs, as its cluster's lists do.
+func (w *world) Locate(_ context.Context, node, _ string) (host string) {
+	w.with(func() {
+		if b := w.boxes[node]; b != nil && b.up() && !b.maintenance && b.uuid == b.ownUUID {
+			host = b.Host
+		}
+	})
+
+	return host
+}
+
 const storedConfig = "version: v1alpha1\nmachine: {type: worker}\n"
 
 var parseStoredConfig = sync.OnceValues(func() (machineconfig.Config, error) { return machineconfig.Parse([]byte(storedConfig)) })

@@ -55,7 +55,7 @@ func (n *node) isFreeToNetBoot(ctx context.Context) (bool, error) {
 		return true, nil
 	}
 	notes, err := n.r.installOrders(ctx)
-	m.Last, m.orderNote = n.record, notes[m.Host]
+	m.Last, m.orderNote = n.record, notes.find(m.Host, m.Running.BootID)
 	b := m.nextBoot()
 	return m.DetailsErr == nil && b.ordered == "" && b.unbooted == "", err
 }

@@ -246,6 +246,7 @@ func (e *rollout) finishBegun(ctx context.Context, chosen func(Record) bool) err
 			return err
 		}
 	}
+	var members []Member
 	if len(begun) > 0 { // the guards must know the role of every node
 		s, err := e.Survey(ctx)
 		if err == nil {
@@ -253,6 +254,9 @@ func (e *rollout) finishBegun(ctx context.Context, chosen func(Record) bool) err
 		}
 		if err != nil {
 			return err
+		}
+		for _, m := range s.Machines {
+			members = append(members, m.Member)
 		}
 	}
 	for _, n := range begun {
@@ -262,10 +266,8 @@ func (e *rollout) finishBegun(ctx context.Context, chosen func(Record) bool) err
 	}
 	batches := [][]*node{nil} // the workers together, and never two control planes at the same time
 	for _, n := range begun {
-		if n.record.State == lifecycle.Failed {
-			if err := n.retry(ctx); err != nil {
-				return err
-			}
+		if err := n.reenter(ctx, members); err != nil {
+			return err
 		}
 		if n.record.Role == ControlPlane {
 			batches = append(batches, []*node{n})

@@ -19,8 +19,8 @@ func (r *Runner) Run(ctx context.Context) (result Result, err error) {
 	if r.kind, err = r.change(); err != nil {
 		return Result{Cluster: r.o.Cluster, Target: r.o.Target}, err
 	}
-	r.drains = newDrainChecks(r.o.Kubernetes)
-	defer func() { r.drains = nil }()
+	r.drains, r.isRunning = newDrainChecks(r.o.Kubernetes), true
+	defer func() { r.drains, r.isRunning = nil, false }()
 	return r.carry(ctx, func(ctx context.Context, _ []Record) ([]Record, []finding.Finding, error) {
 		e := rollout{Runner: r, running: map[string]Task{}, ended: make(chan outcome), finished: map[taskKey]bool{}}
 		found, err := e.rollOut(ctx)

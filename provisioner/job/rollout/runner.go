@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/state/approval"
@@ -35,6 +36,8 @@ type Runner struct {
 	continued *approval.Plan
 	// drains is nil outside of Run.
 	drains *drainChecks
+	// isRunning is true during Run.
+	isRunning bool
 
 	// shown is the approval of the last result of Plan.
 	shown *approval.Plan
@@ -69,9 +72,10 @@ type Runner struct {
 	skips  sync.Map        // what was skipped or left out, and whether an event has said so
 
 	mu          sync.Mutex
-	roles       map[string]string // the last known role of each node
-	latest      map[string]Record // of each node in the run
-	unavailable map[string]bool   // nodes that this process has begun with, until they take pods again
+	roles       map[string]string    // the last known role of each node
+	latest      map[string]Record    // of each node in the run
+	unavailable map[string]bool      // nodes that this process has begun with, until they take pods again
+	sought      map[string]time.Time // when a gate has last searched for each node
 }
 
 // New returns an error if a necessary option is missing.
@@ -82,6 +86,7 @@ func New(o Options) (*Runner, error) {
 	}
 	return &Runner{
 		o: o, pulled: map[string]bool{}, roles: map[string]string{}, latest: map[string]Record{}, unavailable: map[string]bool{},
+		sought: map[string]time.Time{},
 	}, nil
 }
 

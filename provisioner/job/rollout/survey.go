@@ -11,8 +11,21 @@ import (
 )
 
 // Survey looks at the whole cluster. It only fails if the nodes cannot be listed. A node that does not answer is
-// part of the result.
+// part of the result. A run searches for it first. For a plan, the caller has just done that.
 func (r *Runner) Survey(ctx context.Context) (Survey, error) {
+	s, err := r.surveyMembers(ctx)
+	if err != nil || !r.isRunning || r.o.Software.kind().OneNode { // such a kind observes its node by itself
+		return s, err
+	}
+
+	if hasMoved, err := r.followSilent(ctx, s); err != nil || !hasMoved {
+		return s, err
+	}
+
+	return r.surveyMembers(ctx)
+}
+
+func (r *Runner) surveyMembers(ctx context.Context) (Survey, error) {
 	members, err := r.o.Members(ctx)
 	if err != nil {
 		return Survey{}, fmt.Errorf("list the nodes of %s: %w", r.o.Cluster, err)

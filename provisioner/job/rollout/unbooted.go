@@ -23,8 +23,26 @@ import (
 // foreignImage stands for the image of an installer that somebody else has started.
 const foreignImage = "an unknown image"
 
+// orderNotes has the last order to install for each host.
+type orderNotes map[string]record.InstallOrder
+
+// find returns the note of a node's boot. That may be under another host, because a lease can change without a reboot.
+func (notes orderNotes) find(host, bootID string) record.InstallOrder {
+	if notes[host].BootID == bootID {
+		return notes[host]
+	}
+
+	for _, note := range notes {
+		if note.BootID == bootID && note.Image != "" {
+			return note
+		}
+	}
+
+	return record.InstallOrder{}
+}
+
 // installOrders returns no notes if the store keeps none.
-func (r *Runner) installOrders(ctx context.Context) (map[string]record.InstallOrder, error) {
+func (r *Runner) installOrders(ctx context.Context) (orderNotes, error) {
 	notes, err := r.o.Store.InstallOrders(ctx)
 	if err != nil {
 		return nil, &lifecycle.StoreError{Err: err}

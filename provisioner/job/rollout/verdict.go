@@ -143,9 +143,7 @@ var rules = []rule{
 	{VerdictMaintenance, true, func(_ Record, s talos.Running) bool { return s.State == talos.Maintenance }},
 	{VerdictWrongCluster, false, func(_ Record, s talos.Running) bool { return s.WrongPKI }},
 	{VerdictGone, false, func(_ Record, s talos.Running) bool { return !s.Reached }},
-	{VerdictOtherMachine, true, func(r Record, s talos.Running) bool {
-		return r.UUID != "" && s.Facts.UUID != "" && !sameUUID(r.UUID, s.Facts.UUID)
-	}},
+	{VerdictOtherMachine, true, Record.isOtherMachine},
 	{VerdictNeverRebooted, false, func(r Record, s talos.Running) bool { return s.BootID != "" && s.BootID == r.BootID }},
 	{VerdictRolledBack, true, func(r Record, s talos.Running) bool { return r.runsOldVersion(s) && r.hasFailedToInstall() }},
 	{VerdictRolledBack, false, func(r Record, s talos.Running) bool { // a staged upgrade boots it once more, to install

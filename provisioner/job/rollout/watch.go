@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -14,7 +15,7 @@ const (
 	looksWhileBooting = 5
 )
 
-// watch looks at the node every few seconds, until one of these is true:
+// watch looks at the node every few seconds, and follows it to another address, until one of these is true:
 //
 //   - until returns true; it may be nil
 //   - the node has reported the same conclusive result a few times in a row
@@ -32,10 +33,10 @@ func (n *node) watch(ctx context.Context, timeout time.Duration, until func(Reco
 		boot    string
 		same    int
 	)
-	for {
-		seen := n.r.inspect(ctx, n.record.Host)
-		if ctx.Err() != nil {
-			return "", seen, ctx.Err()
+	for away := (absence{since: began}); ; {
+		seen, err := n.look(ctx, &away)
+		if err = cmp.Or(ctx.Err(), err); err != nil {
+			return "", seen, err
 		}
 		j := judge(n.record, seen)
 		if j.verdict != verdict || seen.BootID != boot {

@@ -58,7 +58,16 @@ func (e *TryModeError) Error() string {
 
 // requireSettled returns an error unless another rollout can follow a run that is incomplete.
 func (r *Runner) requireSettled(ctx context.Context, run Run, records []Record) error {
+	members, err := r.o.Members(ctx)
+	if err != nil {
+		return fmt.Errorf("list the nodes of %s: %w", r.o.Cluster, err)
+	}
+
 	for _, n := range records {
+		if n.touched() {
+			n.Host = r.findHost(ctx, n, members)
+		}
+
 		until := r.busyUntil(ctx, n)
 
 		switch {
@@ -86,7 +95,7 @@ func (r *Runner) requireNoUnbooted(ctx context.Context, run Run, n Record) error
 		return err
 	}
 	m := r.surveyNode(ctx, Member{Name: n.Node, Host: n.Host})
-	m.Last, m.orderNote = n, notes[n.Host]
+	m.Last, m.orderNote = n, notes.find(n.Host, m.Running.BootID)
 	if f, refused := m.nextBoot().refusal(r.o.Cluster, n.Node, n.Host, "the inventory's version", release.Version{},
 		adviseResume(r.o.Cluster)); refused && m.Running.Reached {
 		return fmt.Errorf("%w: %s has installed %s without booting it (%s): %s", ErrParked, n.Node, n.Target, f.Code, f.Hint)
@@ -164,6 +173,9 @@ func (r *Runner) Uncordon(ctx context.Context, all bool) (Result, error) {
 			}
 			if _, isOutdated := findRecord(outdated, m); isOutdated {
 				m.Last.UUID = m.Running.Facts.UUID
+			}
+			if m.Last.Node != "" && m.Running.Reached && !m.Last.isOtherMachine(m.Running) {
+				m.Last.Host = m.Host
 			}
 			if !all && (!m.Last.isOpen() || slices.Contains(r.run.Excluded, m.Last.Node)) {
 				continue

@@ -40,6 +40,8 @@ func (u *Upgrade) connectForClaims(ctx context.Context) (workloads.ClaimReader, 
 	api, err := u.Live.KubernetesWithin(ctx, u.Config.CallTimeout)
 	if err != nil && slices.ContainsFunc(u.Live.Members(), func(n inventory.Node) bool { return n.IP == "" }) {
 		api, err = u.FindKubernetes(ctx)
+	} else if err != nil && u.Kubeconfig == "" && u.Live.LocateControlPlanes(ctx) {
+		api, err = u.Live.KubernetesWithin(ctx, u.Config.CallTimeout)
 	}
 	if err != nil {
 		return nil, err

@@ -6,9 +6,11 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/job/live"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -64,6 +66,22 @@ func (t talosNodes) Inspect(ctx context.Context, host string) talos.Running {
 		t.u.mu.Unlock()
 	}
 	return seen
+}
+
+// Locate also stores a new address, so that the views and later jobs begin there. A plan has no claim, and stores nothing.
+func (t talosNodes) Locate(ctx context.Context, node, last string) string {
+	m, err := t.u.Live.Locate(ctx, node, last)
+	if m != nil && m.Host != m.Known.Address && t.u.claimed.Load() {
+		err = observation.Note(t.u.State, lifecycle.NewRunID(time.Now()), m)
+	}
+	if err != nil && ctx.Err() == nil {
+		t.u.Log.WarnContext(ctx, "cannot follow a node to another address", "node", node, "error", err)
+	}
+	if m == nil {
+		return ""
+	}
+
+	return m.Host
 }
 
 func (t talosNodes) Details(ctx context.Context, host string) (talos.Details, error) {
