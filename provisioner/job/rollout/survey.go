@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"sync"
 
 	"github.com/talos-provision/provision/provisioner/cluster/sweep"
 	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
@@ -38,10 +40,11 @@ func (r *Runner) surveyMembers(ctx context.Context) (Survey, error) {
 			return s.Machines[i].Running
 		}
 	}
+	c.ListNodes = r.askKubernetes(ctx, &s)
 	c.Sweep(ctx, sweep.Options{})
 	r.rememberRoles(s.Machines)
 	s.Etcd = c.Etcd
-	if !r.o.NoDrain {
+	if s.KubernetesErr = c.NodesErr; !r.o.NoDrain && s.KubernetesErr == nil {
 		r.addKubernetes(ctx, &s, c)
 	}
 	return s, ctx.Err()
@@ -49,7 +52,7 @@ func (r *Runner) surveyMembers(ctx context.Context) (Survey, error) {
 
 // newSweep takes the roles from earlier surveys, because a control plane must also count while it is unavailable.
 func (r *Runner) newSweep(members []Member) *sweep.Cluster {
-	c := &sweep.Cluster{Name: r.o.Cluster, Timeout: r.o.Timeouts.Call, Turns: make(chan struct{}, r.o.Parallel), ListNodes: r.listNodes}
+	c := &sweep.Cluster{Name: r.o.Cluster, Timeout: r.o.Timeouts.Call, Turns: make(chan struct{}, r.o.Parallel)}
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -63,15 +66,31 @@ func (r *Runner) newSweep(members []Member) *sweep.Cluster {
 	return c
 }
 
-func (r *Runner) listNodes(ctx context.Context) ([]workloads.KubernetesNode, error) {
-	if r.o.NoDrain {
-		return nil, nil
+// askKubernetes begins beside the nodes, so that the timeouts of a silent node and a silent API do not add up. The version comes
+// first, because an API server still tells it without etcd, and a repair needs it. It is in the survey once await has returned.
+func (r *Runner) askKubernetes(ctx context.Context, s *Survey) (await func(context.Context) ([]workloads.KubernetesNode, error)) {
+	var (
+		nodes  []workloads.KubernetesNode
+		err    error
+		asking sync.WaitGroup
+	)
+
+	if !r.o.NoDrain {
+		asking.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
+			defer cancel()
+
+			if s.Kubernetes, err = r.o.Kubernetes.Version(ctx); err == nil {
+				nodes, err = r.o.Kubernetes.Nodes(ctx)
+			}
+		})
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
-	defer cancel()
+	return func(context.Context) ([]workloads.KubernetesNode, error) {
+		asking.Wait()
 
-	return r.o.Kubernetes.Nodes(ctx)
+		return nodes, err
+	}
 }
 
 // surveyNode asks one node.
@@ -111,26 +130,36 @@ func (r *Runner) rememberRoles(machines []Machine) {
 	r.roles = roles
 }
 
-// addKubernetes gives each machine its Node object, and adds what only a rollout needs: the version, and what blocks a drain.
+// addKubernetes gives each machine its Node object, and adds what blocks a drain.
 func (r *Runner) addKubernetes(ctx context.Context, s *Survey, c *sweep.Cluster) {
-	ctx, cancel := context.WithTimeout(ctx, 2*r.o.Timeouts.Call)
+	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 	defer cancel()
-
-	if s.KubernetesErr = c.NodesErr; s.KubernetesErr == nil {
-		s.Kubernetes, s.KubernetesErr = r.o.Kubernetes.Version(ctx)
-	}
-	if s.KubernetesErr != nil {
-		return
-	}
 
 	var budgets, unevictable map[string][]string
 	budgets, unevictable, s.KubernetesErr = r.drains.read(ctx, r.o.Kubernetes)
 	s.Strangers = c.Strangers
 
 	for i, m := range c.Members {
-		if m.Object != nil {
-			machine := &s.Machines[i]
-			machine.Kubernetes, machine.Budgets, machine.Unevictable = m.Object, budgets[m.Object.Name], unevictable[m.Object.Name]
+		machine := &s.Machines[i]
+
+		if machine.Kubernetes = m.Object; m.Object == nil {
+			machine.Kubernetes = s.takeStrangerAt(machine.Host)
+		}
+		if k := machine.Kubernetes; k != nil {
+			machine.Budgets, machine.Unevictable = budgets[k.Name], unevictable[k.Name]
 		}
 	}
+}
+
+// takeStrangerAt is for a node whose new name is not registered. The Node of its old name has its pods, and perhaps our cordon.
+func (s *Survey) takeStrangerAt(host string) *workloads.KubernetesNode {
+	i := slices.IndexFunc(s.Strangers, func(k workloads.KubernetesNode) bool { return slices.Contains(k.Addresses, host) })
+	if i < 0 {
+		return nil
+	}
+
+	object := s.Strangers[i]
+	s.Strangers = slices.Delete(s.Strangers, i, i+1)
+
+	return &object
 }
