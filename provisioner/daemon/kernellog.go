@@ -1,12 +1,12 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 
 	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/job/install"
 )
 
 // KernelLog reads the newest lines of the kernel log from a node.
@@ -19,15 +19,10 @@ func (d *Daemon) KernelLog(ctx context.Context, cluster, node string) ([]string,
 	if err != nil {
 		return nil, err
 	}
-	record, _, err := d.opts.Store.Node(cluster, node)
-	if err != nil {
-		return nil, err
+	lines, err := l.controller.KernelLog(ctx, n)
+	if errors.Is(err, install.ErrNoAddress) {
+		return nil, api.Unavailable(err, "retry when it has booted")
 	}
-	host := cmp.Or(record.Address, n.IP)
-	if host == "" {
-		return nil, api.Unavailable(errors.New("the node's address is not known yet"), "retry when it has booted")
-	}
-	lines, err := l.controller.KernelLog(ctx, n, host)
 	if err != nil {
 		return nil, api.Unavailable(fmt.Errorf("read the kernel log of the node: %w", err), "retry when its Talos API responds; in maintenance mode, this needs Talos 1.13 or later")
 	}

@@ -7,6 +7,8 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
+	"github.com/talos-provision/provision/provisioner/state/machines"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -24,21 +26,45 @@ func (env *environment) allReported() (*observation.Fleet, error) {
 	return fleet, err
 }
 
-// KernelLog returns the newest lines of the kernel log of the node at a host, in maintenance or
-// configured. Nothing of it is stored.
-func (c *Controller) KernelLog(ctx context.Context, n inventory.Node, host string) ([]string, error) {
-	known, err := c.env.allReported()
+// ErrNoAddress means that nothing tells where a node is.
+var ErrNoAddress = errors.New("the node's address is not known yet")
+
+// KernelLog returns the newest lines of the kernel log of a node, in maintenance or configured. Nothing of it is stored.
+func (c *Controller) KernelLog(ctx context.Context, n inventory.Node) ([]string, error) {
+	fleet, err := c.env.allReported()
 	if err != nil {
 		return nil, err
 	}
-	lines, err := c.env.opts.Prober.MaintenanceLog(ctx, host, func(o talos.Observation) error {
-		if known.IsNode(n, o.Facts) {
-			return nil
-		}
-		return failed(api.CauseWrongMachine, "the machine that responds at %s is not %s: %s", host, n.Name, known.Match(o.Facts).Reason)
-	})
-	if !errors.Is(err, talos.ErrNotInMaintenance) {
-		return lines, err
+
+	m, err := c.env.observeToRead(ctx, fleet, n)
+
+	switch {
+	case err != nil:
+		return nil, err
+	case m.Conflict != "":
+		return nil, failed(api.CauseWrongMachine, "%s", m.Conflict)
+	case m.Host == "":
+		return nil, ErrNoAddress
+	case m.System == observation.Silent && m.Probe.Err != nil:
+		return nil, m.Probe.Err
+	case !m.RunsConfig():
+		confirm := confirmIn(fleet, n)
+
+		return c.env.opts.Prober.MaintenanceLog(ctx, m.Host, func(o talos.Observation) error { return confirm(o.Facts) })
 	}
-	return c.env.adminOf(n).KernelLog(ctx, host)
+
+	return orNoAccess(c.env.accessIn(fleet, n)).KernelLog(ctx, m.Host)
+}
+
+// observeToRead finds and identifies a machine as a rollout does. What it takes from the state stays in that fleet.
+func (env *environment) observeToRead(ctx context.Context, fleet *observation.Fleet, n inventory.Node) (*observation.Machine, error) {
+	known, err := machines.Load(env.opts.Store)
+	if err != nil {
+		return nil, err
+	}
+
+	observer := env.observer(known)
+	observer.Fleet = fleet
+
+	return observer.One(ctx, observation.Target{Node: n, Trusts: func(store.Node) bool { return true }})
 }
