@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/cli/session"
+	"github.com/talos-provision/provision/cmd/provision/cli/statuscmd"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/setup/gitignore"
 	"github.com/talos-provision/provision/provisioner/setup/protection"
@@ -69,7 +70,7 @@ func clusterKubeconfig(ctx context.Context, a *session.App, r *health.Cluster, f
 	case !f.merge:
 		return session.ExitWith(session.ExitRefused, fmt.Sprintf("%s exists: --merge adds to it, --force replaces it, --out names another", f.out))
 	}
-	fresh, err := r.Kubeconfig(ctx)
+	fresh, err := r.SeekKubeconfig(ctx, func() { statuscmd.RecallMachines(ctx, a, r) })
 	if err != nil {
 		if errors.Is(err, health.ErrNoControlPlane) || errors.Is(err, context.Canceled) {
 			return err

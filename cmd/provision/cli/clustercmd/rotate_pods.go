@@ -35,7 +35,7 @@ func (j *rotationJob) listAffectedPods(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	kubeconfig, err := cluster.Kubeconfig(ctx)
+	kubeconfig, err := cluster.SeekKubeconfig(ctx, func() {}) // it knows the state already
 	if err != nil {
 		return err
 	}
