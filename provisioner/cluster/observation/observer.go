@@ -157,7 +157,8 @@ func (o *Observer) gather(ctx context.Context, t Target) (m *Machine, seen []sig
 	// The BMC and the node are asked at the same time. Otherwise the timeouts of a silent one would add up.
 	atIP, probed := make(chan []sighting, 1), make(chan struct{})
 	away := o.staysAway(ctx, t)
-	if t.NoBMC = t.NoBMC || away; away || n.IP == "" {
+	t.NoBMC = t.NoBMC || away
+	if away || n.IP == "" {
 		close(atIP)
 		close(probed)
 	} else {

@@ -143,8 +143,9 @@ func (r *Runner) followSilent(ctx context.Context, s Survey) (hasMoved bool, err
 
 		hasMoved = true
 		message := m.Name + " " + describeMove(m.Host, hosts[i])
+		event := store.Event{Run: r.runID(), Cluster: r.o.Cluster, State: string(lifecycle.Pending), Message: message}
 
-		if err := r.publish(ctx, store.Event{Run: r.runID(), Cluster: r.o.Cluster, State: string(lifecycle.Pending), Message: message}); err != nil {
+		if err := r.publish(ctx, event); err != nil {
 			return false, err
 		}
 	}

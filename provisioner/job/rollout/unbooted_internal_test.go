@@ -11,7 +11,9 @@ func TestAnOrderToInstallFollowsItsBootToAnotherAddress(t *testing.T) {
 		"10.0.0.3": {Host: "10.0.0.3", BootID: "this"}, // the installer has failed there
 	}
 
-	for host, want := range map[string]string{"10.0.0.1": "installer:v2", "10.0.0.2": "installer:v2", "10.0.0.3": "", "10.0.0.4": "installer:v2"} {
+	images := map[string]string{"10.0.0.1": "installer:v2", "10.0.0.2": "installer:v2", "10.0.0.3": "", "10.0.0.4": "installer:v2"}
+
+	for host, want := range images {
 		if got := notes.find(host, "this").Image; got != want {
 			t.Errorf("at %s, the order is for %q, want %q", host, got, want)
 		}
