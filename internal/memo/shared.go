@@ -15,10 +15,11 @@ type shared struct {
 	// silent has the error of each address that was waited for in vain.
 	silent sync.Map
 
-	mu      sync.Mutex
-	answers map[string]map[any]*answer // by host and question
-	closers []func()
-	ended   bool
+	mu       sync.Mutex
+	answers  map[string]map[any]*answer // by host and question
+	contacts map[string]Contact
+	closers  []func()
+	ended    bool
 }
 
 // answer belongs to whoever has put a value into turn.
@@ -38,7 +39,7 @@ func Share(ctx context.Context) (_ context.Context, end func()) {
 		return ctx, func() {}
 	}
 
-	s := &shared{answers: map[string]map[any]*answer{}}
+	s := &shared{answers: map[string]map[any]*answer{}, contacts: map[string]Contact{}}
 
 	return context.WithValue(ctx, contextKey{}, s), s.end
 }
@@ -123,7 +124,10 @@ func recall[T any](ctx context.Context, host string, question any, ask func() (T
 		return value, nil
 	}
 
+	closeQuestion := s.openQuestion(host)
 	value, err := ask()
+	closeQuestion(err)
+
 	if err == nil && keep(s, value) {
 		a.value, a.isKnown = value, true
 	}

@@ -51,12 +51,12 @@ const ReasonNotProbed = "NotProbed"
 // ReasonRemoved is the Reason of a node that was removed from its cluster.
 const ReasonRemoved = "Removed"
 
-// Unprobed returns the status of a node that no daemon watches.
+// Unprobed returns the status of a node that the daemon of a command has not asked.
 func Unprobed(cluster, node string) NodeStatus {
 	return NodeStatus{
 		Cluster: cluster, Node: node,
-		Health: NodeHealth{Status: lifecycle.HealthUnknown, Reason: ReasonNotProbed, Message: "no daemon probes it"},
-		Sync:   NodeSync{Status: SyncUnknown, Message: "no daemon compares it"},
+		Health: NodeHealth{Status: lifecycle.HealthUnknown, Reason: ReasonNotProbed, Message: "it has not been probed yet"},
+		Sync:   NodeSync{Status: SyncUnknown, Message: "it has not been compared yet"},
 	}
 }
 

@@ -24,7 +24,7 @@ func (d *Daemon) ClusterHealths(_ context.Context, cluster string) ([]api.Cluste
 		switch {
 		case cluster != "" && h.Cluster != cluster:
 			continue
-		case last.stale(settings):
+		case d.prober.isStale(last, settings):
 			why := api.HealthIssue{Code: "stale", Status: api.ClusterUnknown, Text: staleText, Hint: staleHint}
 			h = api.ClusterHealth{Cluster: h.Cluster, Status: api.ClusterUnknown, Checked: h.Checked, Findings: []api.HealthIssue{why}}
 		case h.Status == api.ClusterHealthy && busy[h.Cluster]: // the job may be younger than the sweep

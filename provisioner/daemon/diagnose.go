@@ -6,7 +6,6 @@ import (
 
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/provisioner/api"
-	"github.com/talos-provision/provision/provisioner/status/probe"
 )
 
 // probeTimeout has room for a sweep that is under way, and for the requested one.
@@ -37,12 +36,12 @@ func (pr *prober) probeNow(ctx context.Context, leadership *siteLeadership, clus
 		return nil
 	}
 
+	if pr.own {
+		return pr.sweepCluster(ctx, l, cluster)
+	}
+
 	bounded, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-
-	if pr.own {
-		return pr.sweepCluster(bounded, l, cluster)
-	}
 
 	request := pr.requests.Add(1)
 	for pr.settings.get().ProbeInterval > 0 {
@@ -55,23 +54,4 @@ func (pr *prober) probeNow(ctx context.Context, leadership *siteLeadership, clus
 	}
 
 	return ctx.Err()
-}
-
-// sweepCluster collects the facts of a serving daemon once, for a command. It writes nothing.
-func (pr *prober) sweepCluster(ctx context.Context, l *leading, cluster string) error {
-	g := pr.inventory.newestGeneration()
-	defer g.Pin()()
-
-	p := pr.newProber()
-	p.Publish = func(health map[string]api.NodeHealth, clusters []api.ClusterHealth) {
-		l.swept.Store(&sweep{health: health, clusters: clusters, at: time.Now()})
-		l.sweptOnce.Store(true)
-	}
-	p.Follow(nodesIn(g, cluster), func() probe.Sources { return pr.host.ProbeSources(g) })
-
-	ctx, cancel := context.WithCancel(ctx)
-	defer p.Wait()
-	defer cancel() // a slow BMC's answer would only serve a next sweep
-
-	return p.SweepOnRequest(ctx, DefaultProbeInterval)
 }

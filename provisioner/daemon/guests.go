@@ -15,13 +15,25 @@ type guests struct {
 	*Daemon
 	cluster string
 	started time.Time
+	welcome context.Context // ends with the command's work
 }
 
 // unnamedRun is the ID of a command's run until it has its own.
 const unnamedRun = "running"
 
-// Guests returns what other commands reach at the socket while this command works on a cluster.
-func (o *Own) Guests(cluster string) api.Controller { return guests{o.Daemon, cluster, time.Now()} }
+// Guests returns what other commands reach at the socket while this command works on a cluster, which is until ctx ends.
+func (o *Own) Guests(ctx context.Context, cluster string) api.Controller {
+	return guests{Daemon: o.Daemon, cluster: cluster, started: time.Now(), welcome: ctx}
+}
+
+// Diagnose implements api.Controller. The command does not wait for a guest's sweep before it exits.
+func (g guests) Diagnose(ctx context.Context, cluster string) (api.Condition, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(g.welcome, cancel)()
+
+	return g.Daemon.Diagnose(ctx, cluster)
+}
 
 // busy returns the error for a request to begin something.
 func (g guests) busy() error {

@@ -27,6 +27,7 @@ type leading struct {
 	suspensions  []store.Suspension    // as watchSuspensions has last seen them
 	swept        atomic.Pointer[sweep] // nil before the first one
 	sweptOnce    atomic.Bool           // the daemon of a command has probed on request
+	ownSweeps    ownSweeps             // what it has found
 	renewing     sync.Mutex            // keeps an older generation from replacing a newer one in the controller
 }
 

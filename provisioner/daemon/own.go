@@ -62,6 +62,7 @@ func (o *Own) Attend(ctx context.Context, duty Duty, command func(context.Contex
 		o.leases.lookups = map[string]*leaseLookup{}
 	}
 	o.installer.onlyPlans = duty == Plans
+	o.prober.answersOnce = duty == Plans
 	var leadership *store.Leadership
 	if duty == Boots {
 		if leadership, err = o.leadSite(ctx); err != nil {

@@ -45,6 +45,8 @@ type prober struct {
 	queue       *rolloutQueue
 
 	requests atomic.Int64 // counts the calls of probeNow
+	// answersOnce is for a command that only looks. It shows its sweep however long the comparison after it takes.
+	answersOnce bool
 }
 
 // probeNodes sweeps at each interval, and sooner after a job or a change of the inventory, until the leadership ends.
@@ -244,9 +246,10 @@ func isUnderWay(r store.Node) bool {
 }
 
 const (
-	notLeading = "this controller does not lead the node's site"
-	staleText  = "its last probe is too old"
-	staleHint  = "check the daemon log"
+	notLeading  = "this controller does not lead the node's site"
+	reasonStale = "Stale"
+	staleText   = "its last probe is too old"
+	staleHint   = "check the daemon log"
 )
 
 // lastSweep returns the newest sweep, which is empty before the first. If the daemon does not probe, it returns nil and why.
@@ -260,9 +263,9 @@ func lastSweep(l *leading, settings Settings) (last *sweep, whyNone string) {
 	return cmp.Or(l.swept.Load(), &sweep{}), ""
 }
 
-// stale reports whether a sweep is too old to be shown as current.
-func (s *sweep) stale(settings Settings) bool {
-	return time.Since(s.at) > 2*settings.ProbeInterval+sweepSlack
+// isStale reports whether a sweep is too old to be shown as current.
+func (pr *prober) isStale(s *sweep, settings Settings) bool {
+	return !pr.answersOnce && time.Since(s.at) > 2*settings.ProbeInterval+sweepSlack
 }
 
 // healthOf returns the current health of a node. l is nil unless the daemon leads.
@@ -283,8 +286,8 @@ func (pr *prober) healthOf(l *leading, settings Settings, n inventory.Node, work
 	switch {
 	case !found:
 		h = unknown(api.ReasonNotProbed, "it has not been probed yet")
-	case last.stale(settings):
-		stale := unknown("Stale", staleText)
+	case pr.isStale(last, settings):
+		stale := unknown(reasonStale, staleText)
 		stale.Hint, stale.Checked, stale.Member, stale.Held = staleHint, h.Checked, h.Member, h.Held
 		h = stale
 	}
@@ -321,6 +324,7 @@ func (d *Daemon) Statuses(_ context.Context, cluster string) ([]api.NodeStatus, 
 			if working[n.ID()] != probe.Idle && !isJudged && !probe.IsOffSince(health, changed[n.ID()]) {
 				health = d.prober.healthOf(l, settings, n, true)
 			}
+			health = l.orPreview(n.ID(), health)
 			statuses = append(statuses, api.NodeStatus{Cluster: n.Cluster, Node: n.Name, Health: health, Sync: syncOf(n, health)})
 		}
 	}

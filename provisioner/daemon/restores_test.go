@@ -16,7 +16,7 @@ func TestAGuestCanNeitherStartNorAbandonARestore(t *testing.T) {
 		if err := (clusters.Restore{Run: "r1", First: "n1"}).Save(o.registry(o.inventory.newestGeneration()), "demo"); err != nil {
 			return err
 		}
-		guest := o.Guests("demo")
+		guest := o.Guests(t.Context(), "demo")
 		_, errPlan := guest.PlanRestore(ctx, api.RestoreRequest{Cluster: "demo"})
 		_, errStart := guest.StartRestore(ctx, api.RestoreRequest{Cluster: "demo", Digest: "d"})
 		_, errAbandon := guest.AbandonRestore(ctx, "demo")

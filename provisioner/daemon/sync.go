@@ -37,7 +37,7 @@ func (pr *prober) syncs(l *leading, g source.Generation, records []store.Node) f
 		ran, answered := running[n.ID()]
 		s := api.NodeSync{Status: api.SyncUnknown, Checked: c.Time}
 		switch {
-		case pr.own:
+		case pr.own && !found:
 			return api.Unprobed(n.Cluster, n.Name).Sync
 		case l == nil || !found:
 			return api.NodeSync{Status: api.SyncUnknown, Message: "this controller has not compared its cluster"}

@@ -58,11 +58,13 @@ type Options struct {
 	// cluster's lists may have revealed a member or its address.
 	IsMissed func(*Member) bool
 	Pause    time.Duration
+	// OnAnswer gets each member as soon as its own Talos has answered, from several goroutines.
+	OnAnswer func(context.Context, *Member, verdict.Node)
 }
 
 // Sweep asks the members, and then etcd and Kubernetes.
 func (c *Cluster) Sweep(ctx context.Context, o Options) {
-	c.askMembers(ctx, func(m *Member) bool { return o.IsDue == nil || o.IsDue(m) })
+	c.askMembers(ctx, func(m *Member) bool { return o.IsDue == nil || o.IsDue(m) }, o)
 	c.askControlPlane(ctx)
 
 	isMissed := func(m *Member) bool { return o.IsMissed != nil && m.Talos != nil && !m.Answers() && o.IsMissed(m) }
@@ -71,7 +73,7 @@ func (c *Cluster) Sweep(ctx context.Context, o Options) {
 	}
 
 	serving := len(c.listServing())
-	c.askMembers(ctx, isMissed)
+	c.askMembers(ctx, isMissed, o)
 
 	if len(c.listServing()) > serving {
 		c.askControlPlane(ctx)
@@ -80,7 +82,7 @@ func (c *Cluster) Sweep(ctx context.Context, o Options) {
 	}
 }
 
-func (c *Cluster) askMembers(ctx context.Context, isDue func(*Member) bool) {
+func (c *Cluster) askMembers(ctx context.Context, isDue func(*Member) bool, o Options) {
 	var asking sync.WaitGroup
 
 	for _, m := range c.Members {
@@ -93,6 +95,10 @@ func (c *Cluster) askMembers(ctx context.Context, isDue func(*Member) bool) {
 				defer func() { <-c.Turns }()
 
 				m.locate(ctx, c.listAddresses(m))
+
+				if o.OnAnswer != nil && m.Answers() {
+					o.OnAnswer(ctx, m, m.describe())
+				}
 			})
 		}
 	}

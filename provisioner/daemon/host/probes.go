@@ -11,6 +11,9 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
+// kubeletTimeout is short, because a preview waits for it.
+const kubeletTimeout = time.Second
+
 // ProbeSources returns what the daemon's probes reach the machines of a generation with.
 func (h *Host) ProbeSources(g source.Generation) probe.Sources {
 	accesses := machineconfig.NewAccesses(machineconfig.Source{Inventory: g.Folder})
@@ -21,6 +24,19 @@ func (h *Host) ProbeSources(g source.Generation) probe.Sources {
 				return nil, err
 			}
 			return talos.Admin{Access: access, Timeout: timeout}, nil
+		},
+		Kubelet: func(ctx context.Context, n inventory.Node, host string) string {
+			access, err := accesses.Of(n)
+			if err != nil {
+				return ""
+			}
+
+			components, err := talos.Admin{Access: access, Timeout: kubeletTimeout}.Components(ctx, host)
+			if err != nil { // it takes the role os:admin, and the node's Node has the version too
+				return ""
+			}
+
+			return talos.ImageVersion(components[talos.Kubelet].Image)
 		},
 		BMC:    func(ctx context.Context, n inventory.Node) (probe.BMC, error) { return h.Client(ctx, n) },
 		Leases: h.leases(),

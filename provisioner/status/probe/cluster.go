@@ -32,7 +32,7 @@ type cluster struct {
 }
 
 // observe sweeps the cluster. It seldom asks a node that is no member, and does not ask twice for one that is known to be down.
-func (c *cluster) observe(ctx context.Context, interval time.Duration) {
+func (c *cluster) observe(ctx context.Context, interval time.Duration, preview func(context.Context, *node, verdict.Node)) {
 	nodeOf := make(map[*sweep.Member]*node, len(c.nodes))
 	for _, n := range c.nodes {
 		nodeOf[&n.Member] = n
@@ -48,7 +48,8 @@ func (c *cluster) observe(ctx context.Context, interval time.Duration) {
 
 			return n.member() && !n.InJob && n.health.Status != lifecycle.Down
 		},
-		Pause: min(retryPause, interval),
+		Pause:    min(retryPause, interval),
+		OnAnswer: func(ctx context.Context, m *sweep.Member, seen verdict.Node) { preview(ctx, nodeOf[m], seen) },
 	})
 
 	c.hasShrunk = c.Listed && len(c.Nodes) < c.listed

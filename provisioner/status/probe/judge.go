@@ -67,7 +67,7 @@ var reasons = map[string]struct {
 	reasonDiagnostic:   {lifecycle.Degraded, "a check of Talos fails", nil},
 	reasonRetrying:     {lifecycle.HealthUnknown, "a controller of Talos has not retried yet", nil},
 	reasonTalosSilent:  {lifecycle.Degraded, "Talos does not respond, but its Node is Ready", nil},
-	reasonCredentials:  {lifecycle.HealthUnknown, "the daemon has no working credentials for it", advice.Text("give the daemon the cluster's talosconfig or secretsBundle, and run `provision reload`")},
+	reasonCredentials:  {lifecycle.HealthUnknown, "this host has no working credentials for it", credentialsHint},
 	reasonNoNetwork:    {lifecycle.HealthUnknown, "no node of the site responds", advice.Text("check this host's network, and then the site's power")},
 	reasonAPIDown:      {lifecycle.HealthUnknown, "Talos responds, but the Kubernetes API is down", advice.Text("check the control planes")},
 	reasonNoAddress:    {lifecycle.HealthUnknown, "its address is unknown", advice.Text("add its ip to the inventory")},
@@ -77,6 +77,8 @@ var reasons = map[string]struct {
 	reasonRemoved:      {lifecycle.NotMember, "removed from its cluster", nil},
 	reasonJob:          {lifecycle.Progressing, "a job is in progress", nil},
 }
+
+var credentialsHint = advice.Text("give this host the cluster's talosconfig or secretsBundle; a daemon reads them after `provision reload`")
 
 // healthFor returns the health for a reason. The message is the summary, and the detail after a colon.
 func healthFor(reason, detail string) api.NodeHealth {
@@ -193,7 +195,8 @@ func (n *node) healthWithoutAnswer(found []verdict.Finding, power reading, blind
 
 // chooseHint returns the remedy that needs no facts about other nodes.
 func (n *node) chooseHint(h api.NodeHealth) string {
-	if h.Reason == reasonNotInstalled && n.Install && n.Known.Hold == nil {
+	isAtItsGoal := n.leftInMaintenance() && n.MachineConfig == "" && !n.GeneratesConfig()
+	if h.Reason == reasonNotInstalled && n.Install && n.Known.Hold == nil && !isAtItsGoal {
 		return "install it with " + advice.Install.Of(n.Cluster, n.Name).Inline()
 	}
 

@@ -48,6 +48,8 @@ type Talos interface {
 type Sources struct {
 	// Talos may run sops or a command, so its result is kept. It returns nil if the inventory names no credentials.
 	Talos func(n inventory.Node, timeout time.Duration) (Talos, error)
+	// Kubelet returns the version of the kubelet that the Talos at an address runs, or "". Only a preview needs it.
+	Kubelet func(ctx context.Context, n inventory.Node, host string) string
 	// BMC logs in to the BMC of a node.
 	BMC func(context.Context, inventory.Node) (BMC, error)
 	// Leases returns the addresses that our DHCP gave to each MAC, the latest first. It may be nil.
@@ -79,6 +81,9 @@ type Prober struct {
 	// so that whoever reads one finds the health that it reports. Without Tell, a sweep writes nothing.
 	Publish func(map[string]api.NodeHealth, []api.ClusterHealth)
 	Tell    func(store.Event) error
+	// Preview gets a node's ID and its health as far as its own Talos tells, as soon as that has answered. It is called from
+	// several goroutines, and may be nil.
+	Preview func(id string, h api.NodeHealth)
 	// SawEtcd gets the name of a cluster whose etcd has a leader, once after each Follow. It may be nil.
 	SawEtcd func(cluster string) error
 	// LostNode gets the name of a cluster of which a Node was deleted since the last sweep. It may be nil.
@@ -179,7 +184,7 @@ func (p *Prober) sweep(ctx context.Context, interval, maxPowerAge time.Duration)
 	var lists sync.WaitGroup
 	for _, c := range p.clusters {
 		c.Leases = leases
-		lists.Go(func() { c.observe(ctx, interval) })
+		lists.Go(func() { c.observe(ctx, interval, p.preview) })
 	}
 	lists.Wait()
 	if err := p.readState(began); err != nil { // a job may have begun or ended meanwhile

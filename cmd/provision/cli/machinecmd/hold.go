@@ -139,8 +139,7 @@ func listHolds(ctx context.Context, a *session.App) error {
 	}
 	ask := func(d session.Daemon) ([]store.Hold, error) { return d.Holds(ctx) }
 	holds, err := session.AskDaemon(ctx, s, ask)
-	if err == nil && slices.ContainsFunc(holds, func(h store.Hold) bool { return h.Removed }) &&
-		statuscmd.ReadTreeFor(s, statuscmd.FleetStatus{Nodes: statuscmd.WithHolds(nil, holds)}) {
+	if err == nil && slices.ContainsFunc(holds, func(h store.Hold) bool { return h.Removed }) && statuscmd.ReadTreeFor(s, holds) {
 		holds, err = session.AskDaemon(ctx, s, ask)
 	}
 	if err != nil {

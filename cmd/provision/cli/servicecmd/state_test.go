@@ -228,7 +228,7 @@ func serveGuests(t *testing.T, socket string, s *store.Store) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server, err := web.New(d.Guests("a"), web.Options{Socket: socket})
+	server, err := web.New(d.Guests(t.Context(), "a"), web.Options{Socket: socket})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -51,6 +52,7 @@ type App struct {
 	Epilogue func()
 	// Completing is set if a shell asks for completions.
 	Completing bool
+	began      time.Time
 }
 
 // Flags has the flags of root. The environment and provision.yaml give the values of empty ones.
@@ -113,7 +115,7 @@ func NewApp(ctx context.Context, args []string, caller Caller, cancel context.Ca
 	a := &App{
 		In: caller.In, Stdout: checkedWriter{to: caller.Out, interrupt: cancel}, placedErrOut: placingWriter{to: caller.ErrOut}, Terminal: caller.Terminal,
 		Flags: Flags{Sudo: caller.Sudo}, interrupted: ctx.Done(), BMCs: new(bmc.Pool),
-		Completing: slices.ContainsFunc(args, isCompletionRequest),
+		Completing: slices.ContainsFunc(args, isCompletionRequest), began: time.Now(),
 	}
 	a.placedOut.to = &a.Stdout
 	a.Out = wording.NewEscapingWriter(&a.placedOut)

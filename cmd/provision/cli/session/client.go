@@ -21,6 +21,9 @@ type DaemonAPI interface {
 	daemon.Client
 
 	Hardware(ctx context.Context, cluster, node string) (bmc.Parts, error)
+	Fleet(ctx context.Context, cluster string) ([]api.InventoryNode, error)
+	Statuses(ctx context.Context, cluster string) ([]api.NodeStatus, error)
+	ClusterHealths(ctx context.Context, cluster string) ([]api.ClusterHealth, error)
 	Conditions(ctx context.Context, cluster string) ([]api.Condition, error)
 	Diagnose(ctx context.Context, cluster string) (api.Condition, error)
 	Compare(ctx context.Context, cluster string) (api.Comparison, error)
@@ -95,7 +98,7 @@ func (a *App) FindDaemon(ctx context.Context, c *settings.File) (remote *client.
 func AskDaemon[T any](ctx context.Context, s *Session, ask func(Daemon) ([]T, error)) (list []T, err error) {
 	err = s.WithDaemon(ctx, Need{Duty: daemon.Reads}, func(_ context.Context, d Daemon) error {
 		if list, err = ask(d); err == nil && len(list) == 0 && d.Own() {
-			s.warnOfMissingInventory()
+			s.WarnOfMissingInventory()
 		}
 		return err
 	})
@@ -111,8 +114,8 @@ func (s *Session) ReadNodeRecords(ctx context.Context, cluster string) (records 
 	return records, err
 }
 
-// warnOfMissingInventory keeps a command in the wrong directory from looking like an empty fleet.
-func (s *Session) warnOfMissingInventory() {
+// WarnOfMissingInventory keeps a command in the wrong directory from looking like an empty fleet.
+func (s *Session) WarnOfMissingInventory() {
 	if s.Config.Serve.Git.URL == "" && !Exists(s.Config.Inventory) {
 		Say(s.ErrOut, "warning: no inventory found at %s: change to the directory with provision.yaml, or pass --config, --inventory or --server\n", settings.Absolute(s.Config.Inventory))
 	}

@@ -13,8 +13,15 @@ import (
 	"github.com/talos-provision/provision/provisioner/status/condition"
 )
 
-// Conditions returns those of a cluster, or of all.
+// Conditions returns those of a cluster, or of all. Without a daemon, it omits those that have nothing to report.
 func (s *Session) Conditions(ctx context.Context, d Daemon, cluster string) ([]api.Condition, error) {
+	all, err := s.AllConditions(ctx, d, cluster)
+
+	return omitQuiet(d, all), err
+}
+
+// AllConditions omits none.
+func (s *Session) AllConditions(ctx context.Context, d Daemon, cluster string) ([]api.Condition, error) {
 	all, err := d.Conditions(ctx, cluster)
 
 	return s.adaptConditions(d, all), err
@@ -30,7 +37,11 @@ func (s *Session) adaptConditions(d Daemon, all []api.Condition) []api.Condition
 		}
 	}
 
-	// Without a daemon, a line that has nothing to report would be on every screen.
+	return all
+}
+
+// omitQuiet keeps a line that has nothing to report off every screen of a host without a daemon.
+func omitQuiet(d Daemon, all []api.Condition) []api.Condition {
 	return slices.DeleteFunc(all, func(c api.Condition) bool { return d.Own() && len(c.Blockers) == 0 && c.Running == "" })
 }
 
@@ -57,7 +68,7 @@ func (s *Session) Diagnose(ctx context.Context, d Daemon, cluster string) (*api.
 		return s.Condition(ctx, d, cluster)
 	}
 
-	if all := s.adaptConditions(d, []api.Condition{c}); len(all) > 0 {
+	if all := omitQuiet(d, s.adaptConditions(d, []api.Condition{c})); len(all) > 0 {
 		return &all[0], nil
 	}
 

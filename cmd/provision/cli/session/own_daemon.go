@@ -28,6 +28,8 @@ type Need struct {
 	InUse int
 	// StateOptional lets a clone that is not connected to its daemon go on with a warning.
 	StateOptional bool
+	// Detached lets other commands write to the state meanwhile. The daemon then has no events, and sees no later change.
+	Detached bool
 	// stateCopy is a file that replaces the configured state.
 	stateCopy string
 	// Rewrites is a file that the command changes, and that may therefore differ from the daemon's.
@@ -85,6 +87,8 @@ func (s *Session) OpenState(ctx context.Context, n Need) (*store.Store, error) {
 		return nil, ExitWith(cmp.Or(n.InUse, ExitFailed), inUse(err))
 	case errors.Is(err, fs.ErrPermission):
 		return nil, causedError{&StatusError{ExitFailed, err.Error()}, err}
+	case err == nil && n.Detached && !s.Config.SharesState(): // a reader of etcd blocks nobody
+		state, err = state.Detach()
 	}
 	return state, WebStatus(err)
 }
@@ -132,7 +136,7 @@ func (s *Session) ownHost(state *store.Store, n Need) (host.Options, error) {
 // socket cannot be opened, the work continues without it: the name of a folder can be too long for a
 // socket.
 func (s *Session) serveGuests(ctx context.Context, own *daemon.Own) {
-	server, err := web.New(own.Guests(s.Flags.Cluster), web.Options{Socket: s.Config.Socket(), Version: BuildVersion(), Log: s.Log})
+	server, err := web.New(own.Guests(ctx, s.Flags.Cluster), web.Options{Socket: s.Config.Socket(), Version: BuildVersion(), Log: s.Log})
 	if err == nil {
 		err = server.Listen(ctx)
 	}

@@ -35,7 +35,7 @@ func adviseFromToday(n store.Node, h api.NodeHealth, c api.Condition, history []
 }
 
 // withAdviceOfToday leaves the nodes only those hints that the conditions neither have nor outdate.
-func (f FleetStatus) withAdviceOfToday(nodes []heldNode) []heldNode {
+func (f fleetStatus) withAdviceOfToday(nodes []heldNode) []heldNode {
 	conditions := make(map[string]api.Condition, len(f.conditions))
 	for _, c := range f.conditions {
 		conditions[c.Cluster] = c

@@ -6,16 +6,26 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/daemon"
 )
 
-// describeWithParts prints a node, and what its BMC shows of the machine.
-func describeWithParts(ctx context.Context, s *session.Session, d session.Daemon, detail api.NodeDetail) error {
-	if !s.AsJSON { // the BMC takes long, and may fail
-		if err := printDetail(s.Out, detail); err != nil {
-			return err
-		}
-	}
-	parts, err := d.Hardware(ctx, detail.Cluster, detail.Node)
+// describeParts prints what the BMC of a node shows of the machine. JSON has the node too.
+func describeParts(ctx context.Context, o *observer, detail api.NodeDetail) error {
+	s := o.s
+	need := session.Need{Duty: daemon.Plans, Detached: true, Read: func() error {
+		o.readInventory()
+		s.Tree = o.tree
+
+		return o.readErr
+	}}
+
+	var parts bmc.Parts
+
+	err := s.WithDaemon(ctx, need, func(ctx context.Context, d session.Daemon) (err error) {
+		parts, err = d.Hardware(ctx, detail.Cluster, detail.Node)
+
+		return err
+	})
 	if err != nil {
 		return err
 	}

@@ -31,19 +31,24 @@ func StatusCommand(a *session.App) *cobra.Command {
 	var f statusFlags
 	c := &cobra.Command{
 		Use:   "status",
-		Short: "Show the condition of every cluster, and the health, sync status and last job of its nodes",
+		Short: "Show the condition of every cluster, and the health, versions and sync status of its nodes",
 		Long: `status begins with the condition of each cluster: the commit in use, what is running, what
 blocks it and since when, and the next command.
 
-It then shows three things for every node: its health at the daemon's last probe, whether it
-is in sync with the inventory, and the state in which its last job left it. Without a
-daemon, health and sync are Unknown.
-Below the table, it says what to do about each failure. It also gives
-each cluster's etcd size and warnings; of several clusters, it omits those
-without warnings. It contacts no machine.
+It then shows each node's role, address, health and versions, whether it is in sync with
+the inventory, and a job that is running or has failed. Below the table, it says what to
+do about each failure. It also gives each cluster's etcd size and warnings; of several
+clusters, it omits those without warnings.
 
-With -o wide, it also shows the machine, and how long machines of that model usually stay
-in the state. -o json omits nodes that have had no job; describe -o json has their health.
+With a daemon, status shows its last probes. Without one, status asks the nodes itself,
+and the BMCs of those that do not respond. If that takes more than three seconds, it first
+prints the table with what it has, and ? for the rest. The condition and the nodes that
+need attention follow.
+
+--no-headers and -o wide keep their columns for scripts, and print one complete result,
+as -o json does. -o wide also shows the last job, the machine, and how long machines of
+that model usually stay in the state. -o json omits nodes that have had no job; describe
+-o json has their health. -o name and --unknown contact no machine.
 With --unknown, it shows the machines that requested a boot script and are not in the
 inventory.` + session.ExitOfState,
 		Example: `  provision status --cluster k8s-prod
@@ -62,7 +67,7 @@ inventory.` + session.ExitOfState,
 	}
 	c.Flags().BoolVar(&f.unknown, "unknown", false, "show machines that requested a boot script but belong to no node, as inventory files")
 	c.Flags().BoolVarP(&f.watch, "watch", "w", false, "continue to print each node whose health, sync status or state changes, until Ctrl-C")
-	c.Flags().BoolVar(&f.noHeaders, "no-headers", false, "omit the table header")
+	c.Flags().BoolVar(&f.noHeaders, "no-headers", false, "print only the rows, with the fixed columns for scripts")
 	return c
 }
 
@@ -98,73 +103,44 @@ func bootRequest(m store.Unknown) httpboot.Request {
 }
 
 func status(ctx context.Context, a *session.App, f statusFlags) error {
-	format := statusTable
-	if other, known := statusTables[a.Flags.Output]; known {
-		format = other
-	}
 	s, err := a.Open()
 	if err != nil {
 		return err
 	}
+	if s.AsJSON && f.watch {
+		return session.UsageError("--watch prints a table: for machine-readable output, use `provision events --follow -o json`")
+	}
+
 	picked, err := a.Picked(s.Config)
 	if err != nil {
 		return err
 	}
-	now, err := readStatus(ctx, s, picked)
-	if err == nil && ReadTreeFor(s, now) {
-		now, err = readStatus(ctx, s, picked)
-	}
+
+	v := &statusView{s: s, flags: f, picked: picked, observer: &observer{s: s}}
+
+	stored, err := v.read(ctx)
 	if err != nil {
 		return err
 	}
-	nodes := now.Nodes
-	if len(nodes) == 0 && a.Flags.Cluster != "" {
+	if stored.isEmpty && a.Flags.Cluster != "" {
 		if err := knownCluster(a, a.Flags.Cluster); err != nil {
 			return err
 		}
 	}
-	switch {
-	case s.AsJSON && f.watch:
-		return session.UsageError("--watch prints a table: for machine-readable output, use `provision events --follow -o json`")
-	case s.AsJSON: // programs rely on each node having a state
-		return a.PrintJSON(slices.DeleteFunc(nodes, func(n heldNode) bool { return n.State == "" }))
-	}
-	forPeople := format.heading != nil
-	explains := forPeople && !f.noHeaders
-	if forPeople {
-		nodes = withRemovals(ctx, s, now.withRestores(withNodesNotRun(ctx, s, nodes, picked)))
-	}
-	if explains {
-		s.PrintConditions(a.Out, now.conditions...)
-		printFailedJobs(a.Out, findUnexplainedFailures(now.history, now.conditions))
-	}
-	if err := format.print(a.Out, format.shows(nodes), explains); err != nil {
-		return err
-	}
-	if f.watch {
-		if !explains {
-			s.PrintConditions(a.ErrOut, now.conditions...)
-		}
-		return watchStatus(ctx, s, format, picked, nodes)
-	}
-	if explains {
-		printUnprobed(a.Out, nodes)
-		printRemedies(a.Out, now.withAdviceOfToday(nodes))
-		printVerdicts(a.Out, now.verdicts, nodes)
-	}
-	return nil
+
+	v.format = chooseFormat(a.Flags.Output, f.noHeaders, stored.Nodes)
+
+	return v.show(ctx, stored)
 }
 
-// ReadTreeFor reads the inventory if a node may have left it in the middle of a run, or a stale machine has no name, and reports
-// whether it did. Without a daemon, only that tells a deleted node from a renamed one.
-func ReadTreeFor(s *session.Session, now FleetStatus) bool {
+// ReadTreeFor reads the inventory if the node of a hold may have left it, and reports whether it did. Without a daemon, only
+// that tells a deleted node from a renamed one.
+func ReadTreeFor(s *session.Session, holds []store.Hold) bool {
 	names, err := inventory.Names(s.Config.Inventory)
-	listed := make(map[inventory.Name]bool, len(names))
-	for _, name := range names {
-		listed[name] = true
+	hasDeparted := func(h store.Hold) bool {
+		return !slices.Contains(names, inventory.Name{Cluster: h.Cluster, Node: h.Node})
 	}
-	departed := slices.ContainsFunc(now.Nodes, func(n heldNode) bool { return !listed[inventory.Name{Cluster: n.Cluster, Node: n.Name}] })
-	if err != nil || !departed && now.restores.StaleOf("", "") == nil && !now.restoring {
+	if err != nil || !slices.ContainsFunc(holds, hasDeparted) {
 		return false
 	}
 	tree, findings, err := inventory.Load(s.Config.Inventory)
@@ -193,65 +169,6 @@ func withNodesNotRun(ctx context.Context, s *session.Session, nodes []heldNode, 
 	}
 	slices.SortStableFunc(nodes, byClusterAndName)
 	return nodes
-}
-
-// FleetStatus has the picked nodes, and what blocks the selected cluster or any.
-type FleetStatus struct {
-	Nodes       []heldNode
-	conditions  []api.Condition
-	history     []store.Past
-	verdicts    []api.ClusterHealth
-	suspensions []api.Suspension
-	restores    api.PendingRestores
-	// restoring is true if any cluster has an unfinished restore. It may be the selected one, under a former name.
-	restoring bool
-}
-
-// withRestores gives each node what restores have left on its machine and its cluster.
-func (f FleetStatus) withRestores(nodes []heldNode) []heldNode {
-	for i, n := range nodes {
-		nodes[i].StaleEtcd, nodes[i].Restore = f.restores.StaleOf(n.Cluster, n.Name), session.UnfinishedOf(f.restores.Unfinished, n.Cluster)
-	}
-	return nodes
-}
-
-func readStatus(ctx context.Context, s *session.Session, picked func(cluster, node string) bool) (now FleetStatus, err error) {
-	now.Nodes, err = session.AskDaemon(ctx, s, func(d session.Daemon) ([]heldNode, error) {
-		if !d.Own() {
-			tellWarnings(ctx, s.App, d.Remote)
-		}
-		nodes, err := LabelsOf(s, d).nodes(ctx)
-		if err == nil {
-			now.suspensions, err = d.SuspensionsFor(ctx, s.Flags.Cluster)
-		}
-		if err == nil {
-			now.restores, err = d.PendingRestores(ctx)
-		}
-		if err == nil {
-			now.verdicts, err = readVerdicts(ctx, d, s.Flags.Cluster)
-		}
-		if err == nil {
-			now.conditions, err = s.Conditions(ctx, d, s.Flags.Cluster)
-		}
-		if err != nil {
-			return nil, err
-		}
-		if now.history, err = d.History(ctx, s.Flags.Cluster); err != nil {
-			s.Log.Info("cannot read the history, so failed jobs are not shown", "error", err)
-		}
-		holds, err := d.Holds(ctx)
-		if err != nil {
-			return nil, err
-		}
-		statuses, err := readStatuses(ctx, d, s.Flags.Cluster)
-		return slices.DeleteFunc(withStatuses(WithHolds(nodes, holds), statuses), func(n heldNode) bool { return !picked(n.Cluster, n.Name) }), err
-	})
-	for i, n := range now.withRestores(now.Nodes) {
-		now.Nodes[i].Suspensions = session.SuspensionsOf(now.suspensions, n.Cluster)
-	}
-	now.restoring = len(now.restores.Unfinished) > 0
-	now.restores.Unfinished = slices.DeleteFunc(now.restores.Unfinished, func(r api.UnfinishedRestore) bool { return !s.InCluster(r.Cluster) })
-	return now, err
 }
 
 // tellWarnings prints the warnings of the daemon, each only once.
@@ -284,10 +201,16 @@ type heldNode struct {
 	Suspensions []api.Suspension       `json:"suspensions,omitempty"`
 
 	removed bool
+	// label is State in the words of its kind of rollout.
+	label string
+	// listed is what the inventory says. Only the tables have it.
+	listed api.InventoryNode
+	// isAwaited means that the machines of its cluster are still being asked.
+	isAwaited bool
 }
 
-// WithHolds returns the nodes with their holds. Nodes that are on hold but have no state yet come last.
-func WithHolds(nodes []store.Node, holds []store.Hold) []heldNode {
+// withHolds returns the nodes with their holds. Nodes that are on hold but have no state yet come last.
+func withHolds(nodes []store.Node, holds []store.Hold) []heldNode {
 	all := make([]heldNode, 0, len(nodes))
 	for _, n := range nodes {
 		all = append(all, heldNode{Node: n})
@@ -304,6 +227,19 @@ func WithHolds(nodes []store.Node, holds []store.Hold) []heldNode {
 
 // text returns the hold of the node, and its last error or message.
 func (n heldNode) text() string {
+	text := n.jobText()
+	if n.Hold == nil {
+		return text
+	}
+	held := n.Hold.Text(n.Cluster, n.Name)
+	if text == "" || n.repeatsHold() {
+		return held
+	}
+	return held + "; " + text
+}
+
+// jobText returns the last error or message of the node.
+func (n heldNode) jobText() string {
 	text, _, hasTable := strings.Cut(cmp.Or(n.Error, n.Message), "\n  ")
 	if hasTable { // it does not fit into a cell
 		text += " ... (" + advice.Describe.Of(n.Cluster, n.Name).Inline() + ")"
@@ -311,12 +247,10 @@ func (n heldNode) text() string {
 	if n.Error != "" && n.Cause != "" {
 		text = n.Cause + ": " + text
 	}
-	if n.Hold == nil {
-		return text
-	}
-	held := n.Hold.Text(n.Cluster, n.Name)
-	if text == "" || strings.Contains(text, held) { // the hold stopped its run, and the message says so
-		return held
-	}
-	return held + "; " + text
+	return text
+}
+
+// repeatsHold reports whether the hold has stopped the node's last job, whose error says so.
+func (n heldNode) repeatsHold() bool {
+	return n.Hold != nil && strings.Contains(n.jobText(), n.Hold.Text(n.Cluster, n.Name))
 }

@@ -2,25 +2,16 @@ package statuscmd
 
 import (
 	"cmp"
-	"context"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/cmd/provision/cli/session"
-	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
-
-// readStatuses returns the health and the sync status of the nodes. Only a daemon of another process knows any.
-func readStatuses(ctx context.Context, d session.Daemon, cluster string) ([]api.NodeStatus, error) {
-	if d.Own() {
-		return nil, nil
-	}
-	return d.Remote.Statuses(ctx, cluster)
-}
 
 // withStatuses gives each node its health and its sync status, and adds the nodes that have no state yet.
 func withStatuses(nodes []heldNode, statuses []api.NodeStatus) []heldNode {
@@ -28,7 +19,7 @@ func withStatuses(nodes []heldNode, statuses []api.NodeStatus) []heldNode {
 	for i, n := range nodes {
 		at[[2]string{n.Cluster, n.Name}], nodes[i] = i, n.unprobed()
 		if len(statuses) > 0 {
-			nodes[i].Health.Message, nodes[i].Sync.Message = "it is not in the inventory", "it is not in the inventory"
+			nodes[i].Health, nodes[i].Sync = explainUnprobed(errNotInInventory.Error())
 		}
 	}
 	for _, s := range statuses {
@@ -52,6 +43,14 @@ func (n heldNode) unprobed() heldNode {
 	return n
 }
 
+// explainUnprobed returns the status of a node that was not asked for some reason.
+func explainUnprobed(reason string) (api.NodeHealth, api.NodeSync) {
+	s := api.Unprobed("", "")
+	s.Health.Message, s.Sync.Message = reason, reason
+
+	return s.Health, s.Sync
+}
+
 // summary returns the most urgent of what the probe, the last job and the comparison say.
 func (n heldNode) summary() string {
 	switch {
@@ -67,11 +66,19 @@ func (n heldNode) summary() string {
 	return n.text()
 }
 
-// printUnprobed says why the health of all nodes is unknown, if no daemon probes them.
+// printUnprobed says why the health is unknown, for the clusters of which no node was probed.
 func printUnprobed(w io.Writer, nodes []heldNode) {
-	if len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n heldNode) bool { return n.Health.Reason != api.ReasonNotProbed }) {
-		session.Say(w, "\nThe health of each node is unknown: %s. %s checks it now, and %s shows what is left to do.\n",
-			nodes[0].Health.Message, advice.Health.Of(nodes[0].Cluster).Inline(), advice.Plan.Of(nodes[0].Cluster).Inline())
+	isProbed := map[string]bool{}
+	for _, n := range nodes {
+		isProbed[n.Cluster] = isProbed[n.Cluster] || n.Health.Reason != api.ReasonNotProbed
+	}
+
+	unprobed := slices.DeleteFunc(slices.Clone(nodes), func(n heldNode) bool { return isProbed[n.Cluster] })
+	firsts := slices.CompactFunc(unprobed, func(a, b heldNode) bool { return a.Cluster == b.Cluster })
+
+	reasonOf := func(n heldNode) string { return n.Health.Message }
+	for _, g := range session.Grouped(firsts, reasonOf, func(n heldNode) string { return n.Cluster }) {
+		session.Say(w, "\nThe health of %s is unknown: %s.\n", strings.Join(g.Names, ", "), g.Key)
 	}
 }
 
@@ -98,5 +105,6 @@ func statusRows(d api.NodeDetail, now time.Time) [][]string {
 	if h.Power != "" {
 		rows = append(rows, []string{"Power:", text(h.Power, "", "seen", h.PowerSeen)})
 	}
-	return append(rows, []string{"Talos:", h.TalosVersion}, []string{"Sync:", text(string(d.Sync.Status), d.Sync.Message, "compared", d.Sync.Checked)})
+	rows = append(rows, []string{"Role:", h.Role}, []string{"Talos:", h.TalosVersion}, []string{"Kubernetes:", h.KubernetesVersion})
+	return append(rows, []string{"Sync:", text(string(d.Sync.Status), d.Sync.Message, "compared", d.Sync.Checked)})
 }

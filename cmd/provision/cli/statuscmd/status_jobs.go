@@ -2,6 +2,7 @@ package statuscmd
 
 import (
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/cmd/provision/cli/session"
@@ -24,6 +25,13 @@ func findUnexplainedFailures(history []store.Past, conditions []api.Condition) (
 		settled[job.Cluster] = true
 	}
 	return failed
+}
+
+// findFailedJobs also returns those of a cluster that is Ready, if no daemon is there to report them.
+func (f fleetStatus) findFailedJobs() []store.Past {
+	isSilent := func(c api.Condition) bool { return f.source == ownDaemon && c.Status == api.ConditionReady }
+
+	return findUnexplainedFailures(f.history, slices.DeleteFunc(slices.Clone(f.conditions), isSilent))
 }
 
 func printFailedJobs(w io.Writer, failed []store.Past) {

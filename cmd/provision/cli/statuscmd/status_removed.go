@@ -1,6 +1,7 @@
 package statuscmd
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -27,7 +28,7 @@ func withRemovals(ctx context.Context, s *session.Session, nodes []heldNode) []h
 
 func (n heldNode) lastJob() string {
 	if n.State != "" {
-		return n.State
+		return cmp.Or(n.label, n.State)
 	}
 	return jobWithoutRecord(n.removed || n.Health.Reason == api.ReasonRemoved)
 }

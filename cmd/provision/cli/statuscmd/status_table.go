@@ -2,7 +2,6 @@ package statuscmd
 
 import (
 	"cmp"
-	"context"
 	"io"
 	"slices"
 	"strconv"
@@ -17,15 +16,28 @@ import (
 // notRunYet stands for the state of a node on which no run has worked.
 const notRunYet = "not run yet"
 
-// fullStatusWidth is the narrowest terminal that gets SINCE and ATTEMPTS. On a narrower one, they would push HEALTH and
-// MESSAGE out of sight.
-const fullStatusWidth = 160
+// outputName is the value of --output that only lists the nodes.
+const outputName = "name"
 
 // statusFormat is a table of nodes.
 type statusFormat struct {
 	heading []string
 	row     func(n heldNode, now time.Time) []string
 	uncut   bool // long lines are not cut at the width of the terminal
+	// forPeople means that no script reads it, so that it may be printed before all is known.
+	forPeople bool
+}
+
+// chooseFormat returns the table for the value of --output.
+func chooseFormat(output string, noHeaders bool, nodes []heldNode) statusFormat {
+	switch other, known := statusTables[output]; {
+	case known:
+		return other
+	case noHeaders:
+		return statusTable
+	}
+
+	return overviewTable(len(listClusters(nodes)) > 1)
 }
 
 // Scripts read these tables by position, so new columns go just before MESSAGE, which is free text.
@@ -48,22 +60,18 @@ var statusTables = map[string]statusFormat{
 	"wide": {
 		uncut: true,
 		heading: slices.Concat(statusTable.heading[:5], []string{"USUAL"}, statusTable.heading[5:7],
-			[]string{"TALOS", "MACHINE", "SERIAL", "BOARD SERIAL", "RUN"}, statusTable.heading[7:10], []string{"COMPARED", "MESSAGE"}),
+			[]string{"TALOS", "MACHINE", "SERIAL", "BOARD SERIAL", "RUN"}, statusTable.heading[7:10], []string{"COMPARED", "ROLE", "KUBERNETES", "MESSAGE"}),
 		row: func(n heldNode, now time.Time) []string {
 			row := statusTable.row(n, now)
 			machine := []string{
 				session.OrDash(cmp.Or(n.Health.TalosVersion, n.TalosVersion)), session.OrDash(strings.TrimSpace(n.Vendor + " " + n.Model)),
 				session.OrDash(n.Facts.Serial), session.OrDash(n.Facts.BoardSerial), session.OrDash(n.Run),
 			}
-			return slices.Concat(row[:5], []string{session.OrDash(usualText(n.Usual))}, row[5:7], machine, row[7:10], []string{session.Age(n.Sync.Checked, now), row[10]})
+			last := []string{session.Age(n.Sync.Checked, now), session.OrDash(n.role()), session.OrDash(n.Health.KubernetesVersion), row[10]}
+			return slices.Concat(row[:5], []string{session.OrDash(usualText(n.Usual))}, row[5:7], machine, row[7:10], last)
 		},
 	},
-	"name": {row: func(n heldNode, _ time.Time) []string { return []string{n.Cluster + "/" + n.Name} }},
-}
-
-// shows returns the nodes that belong in the table. -o name has those of -o json, and those on hold.
-func (f statusFormat) shows(nodes []heldNode) []heldNode {
-	return slices.DeleteFunc(slices.Clone(nodes), func(n heldNode) bool { return f.heading == nil && n.State == "" && n.Hold == nil })
+	outputName: {row: func(n heldNode, _ time.Time) []string { return []string{n.Cluster + "/" + n.Name} }},
 }
 
 func (f statusFormat) print(w io.Writer, nodes []heldNode, withHeading bool) error {
@@ -83,11 +91,6 @@ func (f statusFormat) print(w io.Writer, nodes []heldNode, withHeading bool) err
 	width, _, err := term.GetSize(int(terminal.Fd()))
 	if err != nil || width < 2 {
 		return session.BareTable(w, rows)
-	}
-	if width < fullStatusWidth && f.heading != nil {
-		for i, row := range rows {
-			rows[i] = slices.Concat(row[:3], row[4:5], row[6:])
-		}
 	}
 	var text strings.Builder
 	if err := session.BareTable(&text, rows); err != nil {
@@ -118,47 +121,8 @@ func printRemedies(w io.Writer, nodes []heldNode) {
 			all = append(all, session.Trouble{Nodes: []string{name}, Reason: n.Health.Message, Hint: n.Health.Hint})
 		}
 		if n.Hint != "" {
-			all = append(all, session.Trouble{Nodes: []string{name}, Reason: cmp.Or(n.Cause, strings.ToLower(n.State)), Hint: n.Hint})
+			all = append(all, session.Trouble{Nodes: []string{name}, Reason: cmp.Or(n.Cause, strings.ToLower(n.lastJob())), Hint: n.Hint})
 		}
 	}
 	session.PrintTroubles(w, append(stale, session.Gather(all)...))
-}
-
-// statusPoll is how often `status --watch` looks for changes.
-const statusPoll = 2 * time.Second
-
-// watchStatus prints the nodes whose state or message has changed, until ctx ends.
-func watchStatus(ctx context.Context, s *session.Session, format statusFormat, picked func(cluster, node string) bool, shown []heldNode) error {
-	ticker := time.NewTicker(statusPoll)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil // Ctrl-C ends the watching
-		case <-ticker.C:
-		}
-		now, err := readStatus(ctx, s, picked)
-		switch {
-		case ctx.Err() != nil:
-			return nil
-		case err != nil:
-			return err
-		}
-		if err := format.print(s.Out, format.shows(changedNodes(shown, now.Nodes)), false); err != nil {
-			return err
-		}
-		shown = now.Nodes
-	}
-}
-
-// changedNodes returns the nodes whose health, sync status, state, address or message is different now.
-func changedNodes(before, now []heldNode) []heldNode {
-	line := func(n heldNode) string {
-		return strings.Join([]string{n.Cluster, n.Name, string(n.Health.Status), string(n.Sync.Status), n.State, n.Address, n.summary()}, "\n")
-	}
-	known := make(map[string]bool, len(before))
-	for _, n := range before {
-		known[line(n)] = true
-	}
-	return slices.DeleteFunc(slices.Clone(now), func(n heldNode) bool { return known[line(n)] })
 }

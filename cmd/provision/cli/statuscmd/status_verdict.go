@@ -1,7 +1,6 @@
 package statuscmd
 
 import (
-	"context"
 	"io"
 	"slices"
 	"strings"
@@ -10,14 +9,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 )
-
-// readVerdicts returns the health of whole clusters. Only a daemon of another process knows any.
-func readVerdicts(ctx context.Context, d session.Daemon, cluster string) ([]api.ClusterHealth, error) {
-	if d.Own() {
-		return nil, nil
-	}
-	return d.Remote.ClusterHealths(ctx, cluster)
-}
 
 // printVerdicts prints the findings on the clusters of some nodes that printRemedies and the conditions lack. Only the condition
 // has a word for a cluster. Of several clusters, it omits those that need nobody.
