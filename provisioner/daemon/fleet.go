@@ -40,7 +40,7 @@ func (d *Daemon) Detail(ctx context.Context, cluster, node string) (api.NodeDeta
 		return detail, err
 	}
 	if detail.Record != nil {
-		records, err := d.events.addUsual([]store.Node{*detail.Record})
+		records, err := d.presentRecords([]store.Node{*detail.Record})
 		if err != nil {
 			return detail, err
 		}

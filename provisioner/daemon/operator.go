@@ -17,7 +17,16 @@ func (d *Daemon) Nodes(_ context.Context, cluster string) ([]store.Node, error) 
 	if err != nil {
 		return nil, err
 	}
-	return d.events.addUsual(nodes)
+	return d.presentRecords(nodes)
+}
+
+// presentRecords brings stored records up to date for a view.
+func (d *Daemon) presentRecords(records []store.Node) ([]store.Node, error) {
+	if err := d.forgetEndedHolds(records); err != nil {
+		return nil, err
+	}
+
+	return d.events.addUsual(records)
 }
 
 // Unknown returns the machines that asked for a boot script and belong to no node.

@@ -135,6 +135,7 @@ func (r *Runner) hold(ctx context.Context, nodes []Record, why finding.Finding) 
 		n := node{r: r, record: record}
 		err := n.update(ctx, func(r *Record) {
 			r.State, r.Step, r.Message, r.Error, r.Hint = lifecycle.Held, "", ErrParked.Error(), why.Text, why.Hint
+			r.ForHold = false
 		})
 		if err != nil {
 			return err

@@ -317,5 +317,7 @@ func (e *rollout) conclude(ctx context.Context, plan Plan) ([]finding.Finding, e
 
 // heldFor returns the transition of a node that is left as it is.
 func heldFor(reasons []finding.Finding) transition {
-	return transition{State: lifecycle.Held, Message: textOf(reasons), Change: func(r *Record) { r.Error, r.Hint = reasons[0].Text, reasons[0].Hint }}
+	return transition{State: lifecycle.Held, Message: textOf(reasons), Change: func(r *Record) {
+		r.Error, r.Hint, r.ForHold = reasons[0].Text, reasons[0].Hint, reasons[0].Code == finding.CodeHeld
+	}}
 }

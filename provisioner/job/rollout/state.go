@@ -98,6 +98,8 @@ type Record struct {
 	FailedStep string          `json:"failedStep,omitempty"`
 	// Reverted means that Error only says that the inventory has taken the change back.
 	Reverted bool `json:"reverted,omitempty"`
+	// ForHold means that the node is Held because somebody had put it on hold.
+	ForHold bool `json:"forHold,omitempty"`
 	// Failure is the error of an earlier attempt in this turn. It stays until the node is upgraded, or fails again.
 	Failure string `json:"failure,omitempty"`
 

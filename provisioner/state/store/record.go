@@ -31,6 +31,8 @@ type Node struct {
 	Hint    string    `json:"hint,omitempty"`
 	// Cause is the class of Error, in words that do not change.
 	Cause string `json:"cause,omitempty"`
+	// ForHold means that a rollout, which gives no Cause, has left the node out for a hold. Only Status sets it.
+	ForHold bool `json:"-"`
 	// InFirmware means that the machine was in its POST or in a firmware update when it was given up.
 	InFirmware bool `json:"inFirmware,omitempty"`
 	// Progress is the progress of the download in Message.

@@ -19,6 +19,7 @@ type upgraded struct {
 	Message string    `json:"message"`
 	Error   string    `json:"error"`
 	Hint    string    `json:"hint"`
+	ForHold bool      `json:"forHold"`
 }
 
 // Status returns the same as Nodes. If a rolling upgrade has worked on a node since, the node is
@@ -45,6 +46,7 @@ func (s *Store) Status(cluster string) ([]Node, error) {
 		if n := &nodes[i]; u.Since.After(n.Since) {
 			n.Run, n.State, n.Step, n.Since, n.Address = u.Run, u.State, u.Step, u.Since, u.Host
 			n.Message, n.Error, n.Hint, n.Cause, n.Progress = u.Message, u.Error, u.Hint, "", nil
+			n.ForHold = u.ForHold
 		}
 		return nil
 	})

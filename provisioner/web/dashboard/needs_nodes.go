@@ -77,6 +77,8 @@ func (n nodeRow) stateNeed(now *snapshot) need {
 		}
 	case n.HeldByHold(), state == lifecycle.Failed && n.Rollout != nil && n.Rollout.IsStopped(): // their rows name the node
 		return need{}
+	case state == lifecycle.Held && r.Cause == "" && r.Error == "": // its hold has ended, and the condition has what a rollout still needs
+		return need{}
 	case state.GivenUp():
 		return n.failureNeed(now)
 	case state == lifecycle.Installed && install.Ended(*r, api.UntilReady):

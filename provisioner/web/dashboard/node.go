@@ -45,6 +45,8 @@ func (s *site) node(r *http.Request, v Viewer) (page, error) {
 	if known := now.node(cluster, node); known != nil {
 		d.Row.machine, d.Row.Rollout, d.Row.Health, d.Row.Sync = known.machine, known.Rollout, known.Health, known.Sync
 	}
+	d.Record = now.reviseHint(d.Record, d.Row.Health)
+	d.Row.Record = d.Record
 	d.Facts = factRows(withTalosVersion(detail, d.Row.talos.Value))
 	d.addCommands(now, s.opts.Flags)
 	return page{

@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/state/store"
+	"github.com/talos-provision/provision/provisioner/status/condition"
 )
 
 // snapshot is the state of the fleet at one moment. All pages share it, so it must not be changed.
@@ -144,7 +145,27 @@ func takeSnapshot(ctx context.Context, c Controller, now time.Time) (*snapshot, 
 	}
 	var err error
 	s.conditions, err = c.Conditions(ctx, "")
+	for i, n := range s.nodes {
+		s.nodes[i].Record = s.reviseHint(n.Record, n.Health)
+	}
 	return s, err
+}
+
+// reviseHint returns a record with the hint that status shows for it. The record may be nil.
+func (s *snapshot) reviseHint(r *store.Node, h api.NodeHealth) *store.Node {
+	if r == nil || r.Hint == "" {
+		return r
+	}
+
+	var history []store.Past
+	if i := slices.IndexFunc(s.jobs, func(j api.Job) bool { return j.ID == r.Run }); i >= 0 {
+		history = append(history, s.jobs[i].Past)
+	}
+
+	revised := *r
+	revised.Hint = condition.ReviseHint(*r, h, s.findCondition(r.Cluster), history)
+
+	return &revised
 }
 
 // seeKinds notes the kind of each known job, because records and events only have its ID.
