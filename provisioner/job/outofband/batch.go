@@ -4,6 +4,7 @@
 package outofband
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -56,6 +57,7 @@ type Batch struct {
 
 	opts    Options
 	waiting sync.Map // the keys are the machines whose BMC has not answered yet
+	results sync.Map // a copy of the Result of each machine whose last step has succeeded
 	fleet   *observation.Fleet
 
 	mu        sync.Mutex
@@ -157,6 +159,8 @@ func (b *Batch) each(ctx context.Context, do step) {
 				}
 				if err != nil {
 					m.Result.Outcome, m.Result.Error = Failed, m.errorText(err)
+				} else {
+					b.results.Store(m, m.Result)
 				}
 				return nil
 			})
@@ -173,6 +177,16 @@ func (b *Batch) Waiting() (names []string) {
 		}
 	}
 	return names
+}
+
+// PeekResult returns the result of a machine that has answered. It may be called during the Run of a job that changes nothing.
+func (b *Batch) PeekResult(m *Machine) (_ Result, found bool) {
+	stored, _ := b.results.Load(m)
+
+	result, found := stored.(Result)
+	result.Outcome = cmp.Or(result.Outcome, Done)
+
+	return result, found
 }
 
 // open starts the session through which a machine is changed.

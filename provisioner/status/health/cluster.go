@@ -87,6 +87,16 @@ type Cluster struct {
 	unchecked bool
 }
 
+// ListNodes returns the nodes that the cluster was opened with. After an observation, it only has the members.
+func (r *Cluster) ListNodes() []inventory.Node {
+	nodes := make([]inventory.Node, 0, len(r.nodes))
+	for _, n := range r.nodes {
+		nodes = append(nodes, n.Node)
+	}
+
+	return nodes
+}
+
 // SetMachines tells the cluster what the state knows, such as the nodes that were removed.
 func (r *Cluster) SetMachines(known *machines.Known) { r.observer.Known = known }
 

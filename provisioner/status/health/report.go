@@ -37,6 +37,13 @@ type Report struct {
 // Status returns the result of the last Inspect.
 func (r *Cluster) Status() verdict.Status { return verdict.StatusOf(r.verdict.Findings) }
 
+// IsAiling reports whether the last Inspect has found a fault that may pass, so that waiting makes sense.
+func (r *Cluster) IsAiling() bool {
+	lacksAPI := slices.ContainsFunc(r.verdict.Findings, func(f verdict.Finding) bool { return f.Code == verdict.APIDown })
+
+	return lacksAPI || r.Status() == verdict.Unhealthy
+}
+
 // Report returns the verdict that follows from the results of Check and Inspect.
 func (r *Cluster) Report(c Check, nodes []Node) Report {
 	report := Report{
@@ -78,6 +85,7 @@ func (r *Cluster) Check(ctx context.Context, timeout time.Duration, progress fun
 		request = r.addOmittedMembers(ctx, r.seen).HealthRequest()
 	}
 	request.Timeout = timeout
+	request.Once = r.Status() != verdict.Healthy // however long Talos waited, the cluster would not be called healthy
 	request.OtherNodes = !request.OtherAddresses && len(request.ControlPlanes) > 0 && len(r.omitted)+len(r.unmanaged) > 0
 	if len(request.ControlPlanes) == 0 {
 		request.Workers = nil // the roles are unknown, and the cluster's own discovery finds the nodes

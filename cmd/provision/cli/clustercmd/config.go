@@ -11,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/cmd/provision/cli/statuscmd"
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -57,7 +58,13 @@ func configDiff(ctx context.Context, a *session.App) error {
 	r.SetPeers(s.Tree.Nodes)
 	var done atomic.Int64
 	var diffs []health.ConfigDiff
-	a.Meanwhile(func() string { return english.Plural(int(done.Load()), "node", "") + " compared" }, func() { diffs, err = r.Diff(ctx, func() { done.Add(1) }) })
+	a.Meanwhile(func() string { return english.Plural(int(done.Load()), "node", "") + " compared" }, func() {
+		ctx, end := memo.Share(ctx)
+		defer end()
+		defer a.TellAwaited(ctx, s.Selected)()
+
+		diffs, err = r.Diff(ctx, func() { done.Add(1) })
+	})
 	if err == nil {
 		err = refuseInvalid(s, diffs)
 	}

@@ -94,6 +94,7 @@ func installNodes(ctx context.Context, s *session.Session, request api.RunReques
 			var end func()
 			ctx, end = memo.Share(ctx)
 			defer end()
+			defer s.TellAwaited(ctx, s.Selected)()
 		}
 		if f.Compares && !d.Own() {
 			early := startComparison(ctx, d.DaemonAPI, request.Cluster)

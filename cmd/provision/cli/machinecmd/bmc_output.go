@@ -3,6 +3,7 @@ package machinecmd
 import (
 	"cmp"
 	"encoding/json"
+	"io"
 	"slices"
 	"strings"
 
@@ -21,36 +22,68 @@ func printDocuments[T any](a *session.App, all []T) error {
 
 // printResults prints a table with a row for each BMC, and then the errors.
 func (c *bmcCommands) printResults(r *bmcRun) error {
+	all := make([]outofband.Result, 0, len(r.Machines))
+	for _, m := range r.Machines {
+		all = append(all, m.Result)
+	}
 	if r.asJSON {
-		all := make([]outofband.Result, 0, len(r.Machines))
-		for _, m := range r.Machines {
-			all = append(all, m.Result)
-		}
 		return printDocuments(c.App, all)
 	}
+	if err := printRows(c.Out, all, len(r.printed) == 0, func(i int) bool { return !r.printed[i] }); err != nil {
+		return err
+	}
+	c.printErrors(r)
+	return nil
+}
+
+// printEarlyRows prints the machines that have answered. results has what was known of each before it was asked.
+func (c *bmcCommands) printEarlyRows(r *bmcRun, results []outofband.Result) error {
+	r.printed = map[int]bool{}
+
+	for i, m := range r.Machines {
+		if result, found := r.PeekResult(m); found {
+			results[i], r.printed[i] = result, true
+		}
+	}
+
+	return printRows(c.Out, results, len(r.printed) > 0, func(i int) bool { return r.printed[i] })
+}
+
+// printRows prints some rows of a table. It aligns them with all the others, which may be printed at another time.
+func printRows(w io.Writer, all []outofband.Result, withHeading bool, isWanted func(int) bool) error {
 	heading := []string{"NODE", "BMC", "RESULT"}
-	rows := make([][]string, 0, len(r.Machines))
-	for _, m := range r.Machines {
-		rows = append(rows, []string{session.OrDash(m.Result.Node), cmp.Or(m.Result.Outlet, m.Result.Address), session.OrDash(m.Result.Outcome)})
+	rows := make([][]string, 0, len(all))
+	for _, result := range all {
+		rows = append(rows, []string{session.OrDash(result.Node), cmp.Or(result.Outlet, result.Address), session.OrDash(result.Outcome)})
 	}
 	// A column is left out if no BMC has a value for it.
 	addColumn := func(name string, value func(outofband.Result) string) {
-		if !slices.ContainsFunc(r.Machines, func(m *outofband.Machine) bool { return value(m.Result) != "" }) {
+		if !slices.ContainsFunc(all, func(result outofband.Result) bool { return value(result) != "" }) {
 			return
 		}
 		heading = append(heading, name)
-		for i, m := range r.Machines {
-			rows[i] = append(rows[i], session.OrDash(value(m.Result)))
+		for i, result := range all {
+			rows[i] = append(rows[i], session.OrDash(value(result)))
 		}
 	}
 	addColumn("POWER", func(b outofband.Result) string { return string(b.PowerState) })
 	addColumn("BOOT", func(b outofband.Result) string { return bootText(b.Boot) })
 	addColumn("MEDIA", func(b outofband.Result) string { return mediaText(b.Media) })
-	if err := session.Table(c.Out, heading, rows); err != nil {
+
+	var table, wanted strings.Builder
+	if err := session.Table(&table, heading, rows); err != nil {
 		return err
 	}
-	c.printErrors(r)
-	return nil
+
+	for i, line := range slices.Collect(strings.Lines(table.String())) {
+		if i == 0 && withHeading || i > 0 && isWanted(i-1) {
+			wanted.WriteString(line)
+		}
+	}
+
+	_, err := io.WriteString(w, wanted.String())
+
+	return err
 }
 
 // printErrors prints warnings and errors. An error that several BMCs have is printed once.

@@ -29,7 +29,7 @@ func readProbedPower(ctx context.Context, s *session.Session, remote *client.Cli
 		n := nodes[status.Cluster+"/"+status.Node]
 		targets[i] = outofband.Target{Node: n, BMC: n.BMC}
 	}
-	r := &bmcRun{outofband.New(outofband.PowerStatus(), targets), s.AsJSON}
+	r := &bmcRun{Batch: outofband.New(outofband.PowerStatus(), targets), asJSON: s.AsJSON}
 	for i, m := range r.Machines {
 		h := statuses[i].Health
 		if h.Power == "" {

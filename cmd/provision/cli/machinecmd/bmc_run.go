@@ -25,6 +25,8 @@ import (
 type bmcRun struct {
 	*outofband.Batch
 	asJSON bool
+	// printed has the indexes of the machines whose rows were printed while others had not answered yet.
+	printed map[int]bool
 }
 
 // run does a job with the BMCs that the command line names, and calls show with the results.
@@ -40,7 +42,7 @@ func (c *bmcCommands) run(ctx context.Context, job outofband.Job, show func(*bmc
 	if err != nil {
 		return err
 	}
-	r := &bmcRun{outofband.New(job, targets), s.AsJSON}
+	r := &bmcRun{Batch: outofband.New(job, targets), asJSON: s.AsJSON}
 	passwords := &passwordLog{read: c.Password}
 	o := outofband.Options{
 		Inventory: nodes, Configs: machineconfig.Source{Inventory: s.Config.Inventory}, Known: s.KnownMachines, BMCs: c.BMCs, Password: passwords.readPassword, Log: s.Log,
@@ -64,7 +66,7 @@ func (c *bmcCommands) run(ctx context.Context, job outofband.Job, show func(*bmc
 	if job.WillBe != "" { // a closed terminal must not leave a machine off
 		defer session.OutliveTerminal()()
 	}
-	if err := r.Run(ctx, o); err != nil {
+	if err := c.runPromptly(ctx, r, o); err != nil {
 		return err
 	}
 	lacking := passwords.findCommonLack()
@@ -86,6 +88,26 @@ func (c *bmcCommands) run(ctx context.Context, job outofband.Job, show func(*bmc
 		session.Say(c.ErrOut, "Without the BMC password, %s\n", remedy)
 	}
 	return r.status(ctx)
+}
+
+// runPromptly keeps a silent BMC from delaying the power states of the others.
+func (c *bmcCommands) runPromptly(ctx context.Context, r *bmcRun, o outofband.Options) error {
+	if r.asJSON || r.Job.Action != outofband.PowerStatus().Action {
+		return r.Run(ctx, o)
+	}
+
+	soFar := make([]outofband.Result, 0, len(r.Machines))
+	for _, m := range r.Machines {
+		soFar = append(soFar, m.Result)
+	}
+
+	var errEarly error
+
+	stop := c.IfLate(func() { c.Interject(func() { errEarly = c.printEarlyRows(r, soFar) }) })
+	err := r.Run(ctx, o)
+	stop()
+
+	return errors.Join(err, errEarly)
 }
 
 // requestProbe keeps a daemon from showing a machine as off until it next asks the BMC. It does not wait for the result.

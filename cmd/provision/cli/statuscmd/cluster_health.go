@@ -144,10 +144,11 @@ func clusterHealth(ctx context.Context, s *session.Session, r *health.Cluster, t
 	// The diagnosis uses the answers of the last inspection, so that both describe the same moment.
 	seen, endSeen := memo.Share(ctx)
 	defer func() { endSeen() }()
+	defer a.TellAwaited(seen, r.ListNodes())()
 	work(func() {
 		const pause = 3 * time.Second
 		causes := causeWatch{s: s, deadline: deadline}
-		for nodes = r.Inspect(seen); waits && r.Status() == verdict.Unhealthy && time.Until(deadline) > pause; nodes = r.Inspect(seen) {
+		for nodes = r.Inspect(seen); waits && r.IsAiling() && time.Until(deadline) > pause; nodes = r.Inspect(seen) {
 			failed, _ := r.Check(seen, timeout, progress) // it only repeats the first finding
 			if progress("waiting: " + cmp.Or(causes.describe(seen, nodes), failed.Error)); clock.Sleep(ctx, pause) != nil {
 				return
