@@ -163,7 +163,7 @@ func checkKubeconfig(t *testing.T, vip string) {
 func checkCommandsWithoutSudo(t *testing.T, l *lab.Lab) {
 	t.Helper()
 	for command, want := range map[string]string{
-		"provision status":                          `node-04 +Ready`,
+		"provision status":                          `node-04 +worker .* Healthy `,
 		"provision plan --cluster k8s-prod":         `node-04 .*Ready`,
 		"provision describe node-01":                `(?s)nvme0n1.*eno1|eno1.*nvme0n1`,
 		"provision cluster health k8s-prod -o wide": `node-04`,

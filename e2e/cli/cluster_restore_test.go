@@ -305,7 +305,8 @@ func TestI8ARestoreSurvivesAKill(t *testing.T) {
 	if err := os.Rename(filepath.Join(nodes, "prod"), filepath.Join(nodes, "weir")); err != nil {
 		t.Fatal(err)
 	}
-	status, plan := s.provision("status", "--cluster", "weir"), s.provision("plan", "--cluster", "weir", "--node", "node-01", "--until", "installed")
+	status := s.provision("status", "--cluster", "weir", "-o", "wide") // it prints no early table
+	plan := s.provision("plan", "--cluster", "weir", "--node", "node-01", "--until", "installed")
 	for _, r := range []result{status, plan} {
 		first, _, _ := strings.Cut(r.out, "\n\n")
 		advisesResume := strings.Count(r.out, "provision resume") > strings.Count(r.out, "provision resume --cluster weir --abandon")

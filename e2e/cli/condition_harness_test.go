@@ -1,18 +1,22 @@
 package cli_test
 
 import (
-	"encoding/json"
+	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/cmd/provision/cli/session"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/daemon"
 )
 
 const patched, broken = "v1.13.9", "v1.13.8"
@@ -116,14 +120,48 @@ func (d *daemonProcess) untilCondition(what string, holds func(api.Condition) bo
 	return c
 }
 
-// shownCondition returns the condition that describe prints for programs, with or without a daemon.
+// shownCondition returns the condition of the cluster of node-01 that a daemon has, or else the one that follows from the state.
+// It asks no machine.
 func shownCondition(t *testing.T, f *fleet.Fleet) (c api.Condition) {
 	t.Helper()
-	r := provision(t, "describe", "node-01", "--config", f.ConfigFile(), "-o", "json")
-	detail := api.NodeDetail{Condition: &c}
-	if err := json.Unmarshal([]byte(r.out), &detail); err != nil {
-		t.Fatalf("%v: %+v", err, r)
+
+	a := session.NewApp(t.Context(), nil, session.Caller{Out: io.Discard, ErrOut: io.Discard}, func() {})
+	a.Rule = session.RuleOf("describe")
+	a.Flags.Config, a.Flags.Output, a.Flags.LogLevel = f.ConfigFile(), "json", "warn"
+
+	s, err := a.Open()
+	if err != nil {
+		t.Fatal(err)
 	}
+
+	need := session.Need{Duty: daemon.Reads, Read: func() (err error) {
+		s.Tree, _, err = session.ReadInventory(a, s.Config)
+
+		return err
+	}}
+
+	err = s.WithDaemon(t.Context(), need, func(ctx context.Context, d session.Daemon) error {
+		nodes, err := d.Fleet(ctx, "")
+		if err != nil {
+			return err
+		}
+
+		cluster := "prod"
+		if i := slices.IndexFunc(nodes, func(n api.InventoryNode) bool { return n.Node == "node-01" }); i >= 0 {
+			cluster = nodes[i].Cluster
+		}
+
+		found, err := s.Condition(ctx, d, cluster)
+		if found != nil {
+			c = *found
+		}
+
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	return c
 }
 

@@ -24,7 +24,7 @@ func TestI11TheStatusShowsWhoHoldsANode(t *testing.T) {
 	lines := map[string]string{}
 	for line := range strings.Lines(r.out) {
 		if fields := strings.Fields(line); len(fields) > 2 {
-			lines[fields[1]] = line
+			lines[fields[0]] = line
 		}
 	}
 	for node, want := range map[string][]string{

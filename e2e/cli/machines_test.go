@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -76,8 +77,8 @@ func TestI11ARenamedClusterIsDoneAndNotTouched(t *testing.T) {
 	}
 	// From now on the cluster has the new name, and nothing with the old name is left.
 	shows(t, planned(t, f, "harbour-north"), api.ActionDone, map[string]string{"node-01": "", "node-02": ""})
-	status := provision(t, "status", "--config", f.ConfigFile())
-	if strings.Contains(status.out, "harbour ") || strings.Count(status.out, "\nharbour-north ") != 2 {
+	status := provision(t, "status", "--config", f.ConfigFile(), "-o", "wide")
+	if strings.Contains(status.out, "harbour ") || len(regexp.MustCompile(`(?m)^harbour-north +node-`).FindAllString(status.out, -1)) != 2 {
 		t.Errorf("the status is\n%s", status.out)
 	}
 }

@@ -15,7 +15,7 @@ func TestARebootIsNeverShownAsAnUpgrade(t *testing.T) {
 		if withDaemon {
 			startDaemon(t, s.Fleet)
 		}
-		for _, command := range []string{"reboot --no-drain --yes --node node-02", "status", "describe node-02", "events"} {
+		for _, command := range []string{"reboot --no-drain --yes --node node-02", "status -o wide", "describe node-02", "events"} {
 			r := provision(t, append(strings.Fields(command), "--cluster", "prod", "--config", s.ConfigFile())...)
 			if r.says(t, exitDone, "Rebooted"); strings.Contains(r.out, " Upgrad") || strings.Contains(r.out, "the upgrade") {
 				t.Errorf("%s speaks of an upgrade:\n%s", command, r.out)

@@ -115,8 +115,9 @@ func TestANodeWhosePowerIsCutIsReportedEverywhere(t *testing.T) {
 	provision(t, "events", "--config", s.ConfigFile()).says(t, exitDone, "failed its probe: ")
 
 	d.stop()
-	if r := provision(t, "status", "--config", s.ConfigFile()); strings.Contains(r.out, "Healthy") || !strings.Contains(r.out, "no daemon probes it") {
-		t.Errorf("without a daemon:\n%s", r.out)
+	table = provision(t, "status", "--config", s.ConfigFile(), "--no-headers").out
+	if strings.Count(table, " Healthy ") != 4 || strings.Count(table, " Down ") != 1 {
+		t.Errorf("without a daemon:\n%s", table)
 	}
 	d = startDaemon(t, s.Fleet)
 	d.untilHealth(lifecycle.Down, victim)

@@ -57,7 +57,7 @@ func TestStatusHasTheFormsThatKubectlHas(t *testing.T) {
 		t.Errorf("names: %q, want %q", got, want)
 	}
 	heading := func(text string) []string { return strings.Fields(strings.SplitN(text, "\n", 2)[0]) }
-	if got := heading(shown()); !slices.Equal(got, strings.Fields("CLUSTER NODE LAST JOB SINCE AGE ATTEMPTS ADDRESS HEALTH PROBED SYNC MESSAGE")) {
+	if got := heading(shown()); !slices.Equal(got, strings.Fields("NODE ROLE ADDRESS HEALTH TALOS KUBERNETES SYNC MESSAGE")) {
 		t.Errorf("the heading is %q", got)
 	}
 	// Scripts pick fields with awk. SINCE is two of them.

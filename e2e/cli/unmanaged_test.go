@@ -161,7 +161,7 @@ func TestADaemonNamesTheRemovalOfADeadNodeAndForgetsItWithItsFile(t *testing.T) 
 	s.runRemoval(command).says(t, exitDone, "node-02 has left prod")
 
 	d.stop()
-	row := regexp.MustCompile(`node-02 +(\S+)`).FindStringSubmatch(s.inProd("status").out)
+	row := regexp.MustCompile(`node-02 +(\S+)`).FindStringSubmatch(s.inProd("status", "--no-headers").out)
 	if !slices.Contains(row, "Removed") {
 		t.Errorf("the status of node-02 is %q", row)
 	}

@@ -60,7 +60,8 @@ var statusTables = map[string]statusFormat{
 	"wide": {
 		uncut: true,
 		heading: slices.Concat(statusTable.heading[:5], []string{"USUAL"}, statusTable.heading[5:7],
-			[]string{"TALOS", "MACHINE", "SERIAL", "BOARD SERIAL", "RUN"}, statusTable.heading[7:10], []string{"COMPARED", "ROLE", "KUBERNETES", "MESSAGE"}),
+			[]string{"TALOS", "MACHINE", "SERIAL", "BOARD SERIAL", "RUN"}, statusTable.heading[7:10],
+			[]string{"COMPARED", "ROLE", "KUBERNETES", "MESSAGE"}),
 		row: func(n heldNode, now time.Time) []string {
 			row := statusTable.row(n, now)
 			machine := []string{
