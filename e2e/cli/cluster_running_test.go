@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -94,8 +95,8 @@ func TestAClusterMadeByInitIsHealthyAndGivesItsKubeconfig(t *testing.T) {
 	s.start(t, nil)
 
 	r := s.until(t, func(r result) bool { return r.status == exitDone }, "cluster", "health", "prod")
-	if strings.Count(r.out, "\n") != 2 || !strings.HasPrefix(r.out, "etcd: ") || !strings.Contains(r.out, "\nprod is healthy") {
-		t.Errorf("a healthy cluster gets more than the size of etcd and its summary:\n%s", r.out)
+	if !regexp.MustCompile(`^warning: .*:6443.*\nhint: .*\netcd: .*\nprod is healthy.*\n$`).MatchString(r.out) {
+		t.Errorf("a healthy cluster without an API gets more than that warning, the size of etcd and its summary:\n%s", r.out)
 	}
 	r = s.run(t, "cluster", "health", "prod", "-o", "wide")
 	if r.status != exitDone || !strings.Contains(r.out, "prod is healthy and in sync") || !strings.Contains(r.err, "waiting for etcd") {

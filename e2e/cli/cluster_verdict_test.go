@@ -62,7 +62,10 @@ func TestI23AFullEtcdIsUnhealthyEverywhereUntilThePrintedRemedyHasRun(t *testing
 		judged = d.untilVerdict(api.ClusterUnhealthy)
 		return judged.Checked.After(first.Checked)
 	})
-	if len(judged.Findings) != 1 || judged.Findings[0].Code != "etcd-alarm" || judged.Findings[0].Subject != "NOSPACE" {
+	lacksOnlyAPI := func(found []api.HealthIssue) bool {
+		return len(found) == 1 && found[0].Code == string(verdict.NoAPIRoute)
+	}
+	if found := judged.Findings; found[0].Code != "etcd-alarm" || found[0].Subject != "NOSPACE" || !lacksOnlyAPI(found[1:]) {
 		t.Errorf("the API has the findings %+v", judged.Findings)
 	}
 	metrics := remote.scrape(t)
@@ -93,7 +96,7 @@ func TestI23AFullEtcdIsUnhealthyEverywhereUntilThePrintedRemedyHasRun(t *testing
 	d.until("a verdict without the alarm and the unused space", func() bool {
 		judged = d.untilVerdict(api.ClusterHealthy)
 		etcd, _ := judged.FullestEtcd()
-		return etcd.Size == inUse && len(judged.Findings) == 0
+		return etcd.Size == inUse && lacksOnlyAPI(judged.Findings)
 	})
 	s.provision("cluster", "health", "prod").says(t, exitDone, "prod is healthy")
 }

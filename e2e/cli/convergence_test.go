@@ -12,12 +12,15 @@ import (
 	"github.com/talos-provision/provision/provisioner/status/health"
 )
 
-// verdictIs checks the status of `cluster health`, and that it has exactly these codes.
+// verdictIs checks the status of `cluster health`, and that it has exactly these codes, besides the warning of a fleet without an API.
 func (s upgradeSite) verdictIs(status verdict.Status, codes ...string) (report health.Report) {
 	s.t.Helper()
 	r := s.provision("cluster", "health", "-o", "json")
 	if err := json.Unmarshal([]byte(r.out), &report); err != nil {
 		s.t.Fatalf("%v: %+v", err, r)
+	}
+	if s.Kubernetes("prod") == nil {
+		report.Findings = slices.DeleteFunc(report.Findings, func(f verdict.Finding) bool { return f.Code == verdict.NoAPIRoute })
 	}
 	found := make([]string, 0, len(report.Findings))
 	for _, f := range report.Findings {

@@ -51,7 +51,7 @@ var (
 
 // settings are for pages that do not begin with machines that are off. A section that is listed has a world of its own.
 var settings = map[string]setting{
-	"docs/health.md":                                                    {fleet: running},
+	"docs/health.md":                                                    {fleet: withAPI(running)},
 	"docs/inventory.md#add-a-second-cluster":                            {fleet: fresh, before: freeServers},
 	"docs/reference/node-lifecycle.md#reinstall-a-node":                 {fleet: withAPI(running)},
 	"docs/reference/boot.md#secure-boot":                                {fleet: fresh},

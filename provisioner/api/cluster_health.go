@@ -35,6 +35,7 @@ const (
 	IssueCordoned      = "cordoned-by-provision"
 	IssueHardwareFault = "hardware-fault"
 	IssueBMCKey        = "bmc-key"
+	IssueEndpointDead  = "endpoint-dead"
 )
 
 // HealthIssue is one reason why a cluster is not healthy. With the status Healthy, it is a warning.
@@ -44,7 +45,7 @@ type HealthIssue struct {
 	Status ClusterStatus `json:"status"`
 	// Node is empty if it concerns the whole cluster.
 	Node string `json:"node,omitempty"`
-	// Subject is a controller, a static pod, a diagnostic, an alarm or a certificate.
+	// Subject is a controller, a static pod, a diagnostic, an alarm, a certificate, a volume or an endpoint.
 	Subject string `json:"subject,omitempty"`
 	Text    string `json:"text"`
 	Hint    string `json:"hint,omitempty"`
@@ -52,7 +53,12 @@ type HealthIssue struct {
 
 // IsBlocker reports whether the condition of the cluster has the issue.
 func (i HealthIssue) IsBlocker() bool {
-	return i.Status == ClusterUnhealthy || i.Code == IssueCordoned
+	return i.Status == ClusterUnhealthy || i.Code == IssueCordoned || i.Degrades()
+}
+
+// Degrades reports whether the issue is a warning that needs an operator, although the nodes work.
+func (i HealthIssue) Degrades() bool {
+	return slices.Contains([]string{IssueEndpointDead}, i.Code)
 }
 
 // EtcdSize is the database of one etcd member, in bytes. Quota is 0 if it is unknown or unlimited.

@@ -96,6 +96,8 @@ const (
 	BlockerUnmanaged      = "unmanaged-member"
 	BlockerOutOfSync      = "out-of-sync"
 	BlockerOnHold         = "on-hold"
+	// BlockerWarning is for a HealthIssue that Degrades the cluster.
+	BlockerWarning = "warning"
 )
 
 // Has reports whether a blocker has one of some codes.

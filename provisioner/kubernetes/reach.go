@@ -4,10 +4,18 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
+	"net"
+	"strconv"
 	"time"
 
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"k8s.io/client-go/rest"
 )
+
+// OwnAPI returns the host and port at which the API server of a control plane listens.
+func OwnAPI(host string) string {
+	return net.JoinHostPort(host, strconv.Itoa(constants.DefaultControlPlanePort))
+}
 
 // Reach is Connect for another endpoint than the kubeconfig's. It returns an error unless an API server with the
 // cluster's CA answers there.

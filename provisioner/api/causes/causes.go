@@ -38,6 +38,7 @@ const (
 	InventoryRejected  Cause = "inventory-rejected"
 	RestoreUnfinished  Cause = "restore-unfinished"
 	HealthRule         Cause = "health-rule"
+	EndpointDead       Cause = "endpoint-dead"
 	InstallFailed      Cause = "install-failed"
 	NoInstaller        Cause = "no-installer"
 	RolloutFailed      Cause = "rollout-failed"
@@ -62,8 +63,9 @@ func All() []Cause {
 	all = append(all, urgent...)
 
 	return append(all,
-		HealthRule, NoInstaller, HoldBlocksJob, InstallFailed, RolloutFailed, JobUnfinished, Suspended, SourceUnreachable, RotationUnfinished,
-		RolloutBlocked, OnHold, Cordoned, BackupFailing, SettingsOutdated, RolloutPending, Unmanaged, NotInstalled, FileLeft, NeverSeen,
+		HealthRule, EndpointDead, NoInstaller, HoldBlocksJob, InstallFailed, RolloutFailed, JobUnfinished, Suspended, SourceUnreachable,
+		RotationUnfinished, RolloutBlocked, OnHold, Cordoned, BackupFailing, SettingsOutdated, RolloutPending, Unmanaged, NotInstalled,
+		FileLeft, NeverSeen,
 	)
 }
 

@@ -32,6 +32,11 @@ func (c *Cluster) listWithKubeconfig(ctx context.Context) ([]workloads.Kubernete
 	ctx, cancel := context.WithTimeout(ctx, 2*c.Timeout)
 	defer cancel()
 
+	if c.Listed && c.EndpointErr != nil {
+		c.API = nil // it bypasses the endpoint, which may have been repaired or replaced since
+	}
+	c.EndpointErr = nil
+
 	if err := c.Connect(ctx); err != nil {
 		return nil, err
 	}
@@ -41,6 +46,10 @@ func (c *Cluster) listWithKubeconfig(ctx context.Context) ([]workloads.Kubernete
 		c.failures = 0
 
 		return nodes, nil
+	}
+
+	if !errors.Is(err, kubernetes.ErrUnauthorized) && !errors.Is(err, kubernetes.ErrForbidden) { // those come from an API server
+		c.EndpointErr = err
 	}
 
 	// While its CA is rotated, one control plane may hand out a kubeconfig that another one rejects.
@@ -72,6 +81,7 @@ func (c *Cluster) Connect(ctx context.Context) error {
 	}
 	if err == nil {
 		c.Endpoint, c.issuer = c.API.Endpoint(), issuer
+		c.kubeconfig = kubeconfig
 	}
 
 	return err

@@ -39,6 +39,8 @@ type Cluster struct {
 	// API is the sweep's own client, or nil, and Endpoint the URL in the last kubeconfig.
 	API      *kubernetes.Cluster
 	Endpoint string
+	// EndpointErr says why the Nodes were not listed there. If they are Listed all the same, API leads to a control plane itself.
+	EndpointErr error
 	// Discovered is Talos' own list of the members. It is only read while one of them is sought.
 	Discovered []talos.ClusterMember
 	Etcd       verdict.Etcd
@@ -46,8 +48,9 @@ type Cluster struct {
 	// StorageFaults says what the storage operators report as degraded, or is "".
 	StorageFaults string
 
-	issuer   string // the address from which API has its kubeconfig
-	failures int    // lists that have failed in a row
+	kubeconfig []byte // that of API; it is a secret (I9)
+	issuer     string // the address from which API has its kubeconfig
+	failures   int    // lists that have failed in a row
 }
 
 // Options let a caller that sweeps repeatedly spare some members, and insist on others. The zero value asks each one once.
@@ -109,6 +112,7 @@ func (c *Cluster) askControlPlane(ctx context.Context) {
 	c.ReadNodes(ctx)
 
 	asking.Wait()
+	c.bypassEndpoint(ctx)
 }
 
 // listServing returns the control planes that answer for the cluster.
@@ -151,6 +155,7 @@ func (c *Cluster) Observation() verdict.Observation {
 	o := verdict.Observation{
 		Cluster: c.Name, Time: time.Now(), Nodes: make([]verdict.Node, 0, len(c.Members)),
 		Listed: c.Listed, Etcd: c.Etcd, Network: c.Network, StorageFaults: c.StorageFaults,
+		Endpoint: c.Endpoint, EndpointErr: c.EndpointErr,
 	}
 
 	for _, m := range c.Members {

@@ -12,13 +12,13 @@ import (
 // because that may be the last. Those without one go first.
 func Gate(cluster string, n Node, controlPlanes []Node) (found []Finding) {
 	isRepair := n.isBroken()
-	if isRepair && !n.servesAPI() {
+	if isRepair && !n.ServesAPI() {
 		return nil
 	}
 
 	for _, other := range controlPlanes {
 		switch {
-		case other.Name == n.Name, isRepair && other.servesAPI():
+		case other.Name == n.Name, isRepair && other.ServesAPI():
 		case !other.Talos.Reached:
 			found = append(found, other.Absence(cluster))
 		case len(other.Talos.UnreadyPods) > 0:
@@ -39,6 +39,7 @@ func (n Node) isBroken() bool {
 	return !r.Unanswered() && (!r.Reached || Unready(r) != "" || isNotReady)
 }
 
-func (n Node) servesAPI() bool {
+// ServesAPI reports whether Talos shows a working API server on the node.
+func (n Node) ServesAPI() bool {
 	return n.ControlPlane && n.Talos.Reached && EtcdDown(n.Talos) == "" && !slices.Contains(n.Talos.UnreadyPods, talos.APIServer)
 }

@@ -49,6 +49,9 @@ const (
 	ForeignCordon   Code = "cordoned"
 	StorageDegraded Code = "storage-degraded"
 
+	EndpointDead Code = api.IssueEndpointDead
+	NoAPIRoute   Code = "no-route-to-kubernetes"
+
 	HardwareFault Code = api.IssueHardwareFault
 	BMCKey        Code = api.IssueBMCKey
 	VolumeFailed  Code = "volume-failed"
@@ -101,6 +104,9 @@ var meanings = map[Code]struct {
 
 	ForeignCordon:   {Healthy, nil}, // the remedy names its Node
 	StorageDegraded: {Healthy, advice.Text("wait until the storage has recovered, or repair it, before a job drains a node")},
+
+	EndpointDead: {Healthy, advice.Text("repair its DNS name, its load balancer or its VIP")},
+	NoAPIRoute:   {Healthy, advice.Text("give this host a route to the endpoint, or run those jobs with --no-drain")},
 
 	HardwareFault: {Healthy, PartsHint},
 	BMCKey:        {Healthy, pinHint},
@@ -180,6 +186,9 @@ type Observation struct {
 	StorageFaults string
 	// Listed means that the Kubernetes API has listed the Nodes. Otherwise each Talos reports on its own Node.
 	Listed bool
+	// EndpointErr says why they were not listed at the URL Endpoint. With Listed, a control plane's own API has done that.
+	Endpoint    string
+	EndpointErr error
 	// Partial means that the cluster may have control planes that were not observed.
 	Partial bool
 	// RotationPass is that of an unfinished rotation of its secrets, or "".
@@ -221,6 +230,7 @@ func Judge(o Observation) Verdict {
 		etcd = nil
 	}
 	v.Findings = slices.Concat(v.Findings, o.withRemedies(etcd), o.podCIDRFindings(), o.networkFindings(), o.Warnings(), o.rotationFindings(), o.storageFindings())
+	v.Findings = append(v.Findings, o.findEndpointFaults()...)
 	for i, f := range v.Findings {
 		f.Hint = Advise(f, advice.Subject{Cluster: o.Cluster, Node: f.Node, Host: hosts[f.Node]})
 		if f.Code == BMCKey {
@@ -276,8 +286,13 @@ func (o Observation) apiDown() bool {
 		if n.ControlPlane && (n.Talos.Reached && n.Talos.Err != nil || !n.Talos.Reached && Absence(n.Name, n.Talos).Status == Unknown) {
 			return true // as far as is known (I14)
 		}
-		status := o.Etcd.Status[n.Name]
-		return n.servesAPI() && status.Err == nil && status.Leader != 0
+		return o.hasWorkingAPI(n)
 	}
 	return !o.Listed && !o.Partial && len(o.controlPlanes()) > 0 && !slices.ContainsFunc(o.Nodes, serves)
+}
+
+func (o Observation) hasWorkingAPI(n Node) bool {
+	status := o.Etcd.Status[n.Name]
+
+	return n.ServesAPI() && status.Err == nil && status.Leader != 0
 }

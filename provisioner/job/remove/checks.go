@@ -50,10 +50,10 @@ var removalChecks = []struct {
 		}
 		return "the node is unreachable, but not dead: Kubernetes receives heartbeats from its kubelet, and reports it as Ready"
 	}},
-	{finding.CodeKubernetesAPI, finding.ScopeRun, advice.Text("pass a --kubeconfig that reaches the Kubernetes API"), func(_ *Removal, s situation) string {
+	{finding.CodeKubernetesAPI, finding.ScopeRun, advice.Text("check the Kubernetes endpoint and the route to it"), func(_ *Removal, s situation) string {
 		return withPrefix("the Kubernetes API does not respond: ", fault.Text(s.kubernetesErr))
 	}},
-	{finding.CodeServesAPI, finding.ScopeRun, advice.Text("first change the cluster endpoint to another address (cluster.controlPlane.endpoint), or pass a --kubeconfig with another address"), func(r *Removal, s situation) string {
+	{finding.CodeServesAPI, finding.ScopeRun, advice.Text("first change the cluster endpoint to another address (cluster.controlPlane.endpoint)"), func(r *Removal, s situation) string {
 		if r.options.APIHost == "" || r.options.APIHost != s.Address() || s.object == nil {
 			return ""
 		}

@@ -68,6 +68,7 @@ var blockerKinds = []struct {
 	{api.BlockerRestore, causes.RestoreUnfinished, api.ConditionBlocked, unfinishedRestore},
 	{api.BlockerUnhealthy, "", api.ConditionUnhealthy, findMachines(causes.Cause.IsUrgent)},
 	{api.BlockerUnhealthy, causes.HealthRule, api.ConditionUnhealthy, unhealthyBesideJobs},
+	{api.BlockerWarning, causes.EndpointDead, api.ConditionDegraded, findDeadEndpoint}, // no job goes on without it
 	{api.BlockerRolloutBlocked, causes.NoInstaller, api.ConditionBlocked, missingImages},
 	{api.BlockerOnHold, "", api.ConditionBlocked, findMachines(isHoldOfJob)},
 	{api.BlockerUnhealthy, causes.InstallFailed, api.ConditionUnhealthy, failedInstallations},

@@ -121,7 +121,7 @@ func (s *Section) referToHealth(cluster string) {
 
 // FindCause returns the blocker that says why the machine of a node does not work. Stored advice is outdated beside it.
 func FindCause(c api.Condition, node string) (_ api.Blocker, found bool) {
-	i := slices.IndexFunc(c.Blockers, func(b api.Blocker) bool { return b.Cause.IsOfMachines() && slices.Contains(b.Nodes, node) })
+	i := slices.IndexFunc(c.Blockers, func(b api.Blocker) bool { return isAboutOutage(b) && slices.Contains(b.Nodes, node) })
 	if i < 0 {
 		return api.Blocker{}, false
 	}
@@ -129,11 +129,14 @@ func FindCause(c api.Condition, node string) (_ api.Blocker, found bool) {
 	return c.Blockers[i], true
 }
 
+// isAboutOutage is false for a warning about a node that works, which may have the same cause.
+func isAboutOutage(b api.Blocker) bool { return b.Cause.IsOfMachines() && b.Code != api.BlockerWarning }
+
 // ExplainsHealth reports whether a condition has the remedies for the unhealthy nodes, so that their own hints would only repeat
 // or contradict it.
 func ExplainsHealth(c api.Condition) bool {
 	return slices.ContainsFunc(c.Blockers, func(b api.Blocker) bool {
-		return b.Cause.IsOfMachines() || slices.Contains(causesOfHealth, b.Cause)
+		return isAboutOutage(b) || slices.Contains(causesOfHealth, b.Cause)
 	})
 }
 

@@ -236,6 +236,10 @@ var (
 
 // isSymptom reports whether the diagnosis explains a finding of the verdict or of a plan.
 func (f Facts) isSymptom(code string, nodes ...string) bool {
+	if code == string(finding.CodeKubernetesAPI) && findDeadEndpoint(f) != nil {
+		return true
+	}
+
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(name string) bool { return name == "" })
 	if len(nodes) > 0 && !slices.ContainsFunc(nodes, func(name string) bool { return !f.isExplained(name) }) {
 		return true

@@ -125,8 +125,10 @@ func missingControlPlanes(f Facts) []api.Blocker {
 }
 
 func (f Facts) isMissingControlPlane(node string) bool {
-	h := f.findHealth(node)
+	return isUnwellControlPlane(f.findHealth(node))
+}
 
+func isUnwellControlPlane(h api.NodeHealth) bool {
 	return h.Machine.ControlPlane && h.Status != lifecycle.Healthy
 }
 

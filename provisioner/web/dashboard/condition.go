@@ -80,6 +80,7 @@ var blockerKinds = map[string]needKind{
 	api.BlockerRolloutStopped: needStopped, api.BlockerSuspended: needSuspended, api.BlockerRolloutBlocked: needBlocked,
 	api.BlockerUnhealthy: needDown, api.BlockerStaleEtcd: needDown, api.BlockerRotation: needPerson, api.BlockerInstallStopped: needStopped,
 	api.BlockerCordoned: needWarning, api.BlockerBackup: needBackup, api.BlockerSettings: needWarning, api.BlockerUnmanaged: needWarning,
+	api.BlockerWarning: needWarning,
 }
 
 // causeKinds has the causes whose need is not that of their blocker.

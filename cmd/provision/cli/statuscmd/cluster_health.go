@@ -242,11 +242,22 @@ func describeHealth(a *session.App, report diagnosedReport) string {
 	case report.Healthy:
 		judged += " and in sync"
 	}
-	if slices.ContainsFunc(report.Findings, isStorageWarning) {
-		judged += "; its storage is degraded"
+	for _, warning := range summarizedWarnings {
+		if slices.ContainsFunc(report.Findings, func(f verdict.Finding) bool { return f.Code == warning.code }) {
+			judged += "; " + warning.clause
+		}
 	}
 
 	return judged
+}
+
+// summarizedWarnings are too grave for a last line that only says "healthy and in sync".
+var summarizedWarnings = []struct {
+	code   verdict.Code
+	clause string
+}{
+	{verdict.EndpointDead, "its Kubernetes endpoint does not respond"},
+	{verdict.StorageDegraded, "its storage is degraded"},
 }
 
 // printUnmanaged advises no removal in a stale clone, where the members are probably a colleague's new nodes.

@@ -38,7 +38,7 @@ func diagnoseReport(ctx context.Context, s *session.Session, report health.Repor
 		return result
 	}
 
-	if report.Healthy && len(report.Removed) == 0 && !hasStoredBlockers(ctx, s) {
+	if report.Healthy && len(report.Removed) == 0 && !slices.ContainsFunc(report.Findings, degrades) && !hasStoredBlockers(ctx, s) {
 		return result
 	}
 
@@ -216,7 +216,9 @@ func (r diagnosedReport) omitExplained() health.Report {
 		report.Removed = nil
 	}
 
-	report.Findings = slices.Clone(report.Findings)
+	report.Findings = slices.DeleteFunc(slices.Clone(report.Findings), func(f verdict.Finding) bool {
+		return degrades(f) && slices.ContainsFunc(r.Condition.Blockers, func(b api.Blocker) bool { return b.Reason == string(f.Code) })
+	})
 	for i, f := range report.Findings {
 		isExplained := f.Status != verdict.Healthy && f.Code != "health" && condition.ExplainsHealth(*r.Condition)
 		isOfJob := r.Condition.Status == api.ConditionProgressing && (f.Status != verdict.Healthy || f.Code == verdict.Cordoned)
@@ -272,4 +274,4 @@ func findRejectingDaemon(ctx context.Context, s *session.Session) *client.Client
 	return remote
 }
 
-func isStorageWarning(f verdict.Finding) bool { return f.Code == verdict.StorageDegraded }
+func degrades(f verdict.Finding) bool { return api.HealthIssue{Code: string(f.Code)}.Degrades() }

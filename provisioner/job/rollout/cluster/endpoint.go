@@ -7,10 +7,7 @@ import (
 	"net"
 	"net/url"
 	"slices"
-	"strconv"
 	"sync"
-
-	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
@@ -36,17 +33,12 @@ func (u *Upgrade) checkEndpoint(ctx context.Context, found compare.Node) error {
 func (u *Upgrade) reachesAPI(ctx context.Context, endpoint string) bool {
 	endpoints := []string{endpoint}
 	if n, _, found := u.firstControlPlane(); found {
-		endpoints = append(endpoints, "https://"+ownAPI(n.IP))
+		endpoints = append(endpoints, "https://"+kubernetes.OwnAPI(n.IP))
 	}
 	return slices.ContainsFunc(endpoints, func(endpoint string) bool {
 		_, err := u.apiAt(ctx, endpoint)
 		return err == nil
 	})
-}
-
-// ownAPI is where the API server of a control plane listens.
-func ownAPI(host string) string {
-	return net.JoinHostPort(host, strconv.Itoa(constants.DefaultControlPlanePort))
 }
 
 // firstControlPlane returns a member that the inventory makes a control plane, with its config.
@@ -113,7 +105,7 @@ func (u *Upgrade) followEndpoint(ctx context.Context, current *kubernetes.Cluste
 // during a change of the endpoint, and may not have the right certificate yet.
 func (u *Upgrade) healthEndpoint(host string) string {
 	if u.movesEndpoint.Load() {
-		return ownAPI(host)
+		return kubernetes.OwnAPI(host)
 	}
 	return ""
 }

@@ -1,0 +1,31 @@
+package condition
+
+import (
+	"slices"
+
+	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/api"
+)
+
+// This file has the blockers of a cluster whose nodes work.
+
+// findDeadEndpoint returns none while a control plane is down or in a job, because the endpoint may lead to that one.
+func findDeadEndpoint(f Facts) []api.Blocker {
+	issue := first(f.Health.Findings, func(issue api.HealthIssue) bool { return issue.Code == api.IssueEndpointDead })
+	isAway := func(n api.NodeStatus) bool { return n.Health.Member && isUnwellControlPlane(n.Health) }
+
+	if issue.Code == "" || slices.ContainsFunc(f.Nodes, isAway) {
+		return nil
+	}
+
+	move := advice.ByHand("change it in the inventory, as " + wording.ManualURL("reference/machine-configs.md#breaking-changes") + " says")
+
+	return []api.Blocker{{
+		Reason: issue.Code, Detail: issue.Text, Seen: f.Health.Checked,
+		Summary:  "the Kubernetes endpoint " + issue.Subject + " does not respond",
+		Evidence: []string{"The API server of a control plane responds at its own address.", "Jobs will be refused until the endpoint does."},
+		Step:     advice.Health.Of(f.Cluster).Run().After(issue.Hint),
+		Instead:  []advice.Step{move.If("to use another endpoint")},
+	}}
+}
