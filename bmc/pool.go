@@ -21,6 +21,8 @@ import (
 type Pool struct {
 	// DialContext opens the connections, as in http.Transport. nil means TCP, and UDP for IPMI.
 	DialContext func(ctx context.Context, network, address string) (net.Conn, error)
+	// Rejections gets the result of each Dial.
+	Rejections Rejections
 
 	mu        sync.Mutex
 	endpoints map[string]*endpoint // by host and port
@@ -119,6 +121,9 @@ func (p *Pool) Dial(ctx context.Context, cfg Config) (*Client, error) {
 	defer cancel()
 	if err = ErrNoAccount; cfg.Username != "" && cfg.Password != "" {
 		err = c.join(ctx)
+	}
+	if p != nil {
+		p.Rejections.Note(cfg, err)
 	}
 	if err == nil {
 		err = context.Cause(ctx)

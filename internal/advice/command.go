@@ -35,6 +35,7 @@ const (
 	PowerCycle  Verb = "bmc power cycle"
 	PowerOff    Verb = "bmc power off"
 	PowerOn     Verb = "bmc power on"
+	PowerStatus Verb = "bmc power status"
 	Reboot      Verb = "reboot"
 	Release     Verb = "release"
 	Reload      Verb = "reload"

@@ -35,6 +35,8 @@ const (
 	IssueCordoned      = "cordoned-by-provision"
 	IssueHardwareFault = "hardware-fault"
 	IssueBMCKey        = "bmc-key"
+	IssueBMCLogin      = "bmc-login"
+	IssueVolumeFailed  = "volume-failed"
 	IssueEndpointDead  = "endpoint-dead"
 )
 
@@ -58,7 +60,7 @@ func (i HealthIssue) IsBlocker() bool {
 
 // Degrades reports whether the issue is a warning that needs an operator, although the nodes work.
 func (i HealthIssue) Degrades() bool {
-	return slices.Contains([]string{IssueEndpointDead}, i.Code)
+	return slices.Contains([]string{IssueEndpointDead, IssueBMCKey, IssueBMCLogin, IssueVolumeFailed}, i.Code)
 }
 
 // EtcdSize is the database of one etcd member, in bytes. Quota is 0 if it is unknown or unlimited.
@@ -107,7 +109,7 @@ func (h ClusterHealth) Notices() (notices []HealthIssue) {
 // ListBMCWarnings returns the warnings about running nodes that only a reading of their BMCs can find.
 func (h ClusterHealth) ListBMCWarnings() []HealthIssue {
 	return slices.DeleteFunc(slices.Clone(h.Findings), func(f HealthIssue) bool {
-		return f.Code != IssueHardwareFault && f.Code != IssueBMCKey
+		return f.Code != IssueHardwareFault && f.Code != IssueBMCKey && f.Code != IssueBMCLogin
 	})
 }
 

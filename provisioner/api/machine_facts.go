@@ -27,6 +27,8 @@ type MachineFacts struct {
 	Pinned bool `json:"pinned,omitempty"`
 	// BMCKey says why the key of its BMC is not trusted, or is "".
 	BMCKey string `json:"bmcKey,omitempty"`
+	// BMCLogin says which login its BMC has rejected, or is "".
+	BMCLogin string `json:"bmcLogin,omitempty"`
 	// OldMACs are those of the NICs that were swapped since its installation, if its machine config selects a NIC by its MAC.
 	OldMACs []string `json:"oldMACs,omitempty"`
 	// Starting means that its BMC has reported it off, and then on, within the time that a boot may take.

@@ -78,7 +78,7 @@ func (pr *prober) probeNodes(l *leading) error {
 		interval := pr.awaitInterval(l.ctx)
 		g, now := pr.probeTrigger()
 		pause = min(probePoll, cmp.Or(interval, probePoll))
-		if interval <= 0 || now == seen && time.Since(last) < interval {
+		if interval <= 0 || now == seen && time.Since(last) < interval && !p.TakeLoginNews() {
 			continue
 		}
 		if now.reloads != seen.reloads {

@@ -16,6 +16,7 @@ const (
 	NoTimeSync       Cause = "no-time-sync"
 	PoweredOff       Cause = "powered-off"
 	BMCKey           Cause = "bmc-key"
+	BMCLogin         Cause = "bmc-login"
 	OldMAC           Cause = "old-mac"
 	Starting         Cause = "starting"
 	NoNetwork        Cause = "no-network"
@@ -72,7 +73,7 @@ func All() []Cause {
 // urgent come before every job. A hold is only among them if nothing else can bring the quorum back, because a planned
 // repair must not hide an outage.
 var urgent = []Cause{
-	HoldBlocksQuorum, PoweredOff, NewHardware, InPOST, FirmwareUpdate, BMCKey, OldMAC, Starting, NoNetwork, UpgradeNotBooted,
+	HoldBlocksQuorum, PoweredOff, NewHardware, InPOST, FirmwareUpdate, BMCKey, BMCLogin, OldMAC, Starting, NoNetwork, UpgradeNotBooted,
 	NoPowerState, NoResponse, TalosUnreachable, VolumeFailed, NoTimeSync, PullFailed, NoQuorum, StaleEtcd, Wiped, NoConfig, OtherMachine,
 }
 

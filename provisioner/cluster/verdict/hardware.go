@@ -30,12 +30,16 @@ var pinHint advice.Hint = func(s advice.Subject) string {
 	return "only work that needs the BMC fails; " + command.Inline() + " shows the fingerprints, and takes the new key"
 }
 
-func (n Node) findUnknownKey() []Finding {
-	if n.BMCKey == "" {
-		return nil
+// findAccessFaults names the key first, because a BMC with an unknown one gets no password.
+func (n Node) findAccessFaults() []Finding {
+	switch {
+	case n.BMCKey != "":
+		return []Finding{find(BMCKey, n.Name, "%s", n.BMCKey)}
+	case n.BMCLogin != "":
+		return []Finding{find(BMCLogin, n.Name, "%s", n.BMCLogin)}
 	}
 
-	return []Finding{find(BMCKey, n.Name, "%s", n.BMCKey)}
+	return nil
 }
 
 // foldUnknownKeys returns one pattern, so that one command takes all those keys.

@@ -32,8 +32,8 @@ type Node struct {
 	Boot record.LastBoot
 	// Hardware is what its BMC has last reported of its parts.
 	Hardware bmcreport.Reading
-	// BMCKey says why the key of its BMC is not trusted, or is "".
-	BMCKey string
+	// BMCKey says why the key of its BMC is not trusted, and BMCLogin which login that has rejected. Each may be "".
+	BMCKey, BMCLogin string
 	// PodErrors are the last errors of its static pods, as ReadPodErrors returns them.
 	PodErrors []string
 	// Object is nil if the list of Nodes does not have it.

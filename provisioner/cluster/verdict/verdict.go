@@ -54,7 +54,8 @@ const (
 
 	HardwareFault Code = api.IssueHardwareFault
 	BMCKey        Code = api.IssueBMCKey
-	VolumeFailed  Code = "volume-failed"
+	BMCLogin      Code = api.IssueBMCLogin
+	VolumeFailed  Code = api.IssueVolumeFailed
 	BIOSDiffers   Code = "bios-differs"
 
 	NetworkPodFailing  Code = "network-pod-failing"
@@ -110,6 +111,7 @@ var meanings = map[Code]struct {
 
 	HardwareFault: {Healthy, PartsHint},
 	BMCKey:        {Healthy, pinHint},
+	BMCLogin:      {Healthy, advice.Text("only work that needs the BMC fails; correct the password, or bmc.username")},
 	VolumeFailed:  {Healthy, advice.Format("pods that use it cannot start: check its disk and its selector; %s has the details", advice.Talosctl("get", "volumestatus", "-o", "yaml"))},
 	BIOSDiffers:   {Healthy, nil},
 
@@ -221,7 +223,7 @@ func Judge(o Observation) Verdict {
 		installed[n.Name] = n.Installed
 		n.Installed = n.Installed || allReject
 		v.Findings = append(v.Findings, n.findings(o.Cluster, o.Listed, apiDown)...)
-		v.Findings = append(v.Findings, slices.Concat(n.findHardwareFaults(), n.findUnknownKey(), n.findFailedVolumes(), n.findCordons())...)
+		v.Findings = append(v.Findings, slices.Concat(n.findHardwareFaults(), n.findAccessFaults(), n.findFailedVolumes(), n.findCordons())...)
 		if !n.answers() { // that says it all
 			etcd = slices.DeleteFunc(etcd, func(f Finding) bool { return f.Node == n.Name })
 		}

@@ -1,9 +1,11 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"time"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -26,5 +28,8 @@ func (h *Host) ProbeSources(g source.Generation) probe.Sources {
 		Leases: h.leases(),
 
 		NeedsBackupKey: len(h.BackupConfig().Recipients) > 0,
+
+		Rejections: &cmp.Or(h.opts.BMCs, new(bmc.Pool)).Rejections,
+		Password:   h.opts.Password,
 	}
 }

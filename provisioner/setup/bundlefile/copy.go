@@ -93,11 +93,13 @@ func readIndex(dir string) (i index) {
 
 func digestOf(content []byte) string { return fmt.Sprintf("%x", sha256.Sum256(content)) }
 
-// copiesRoot is relative if this user has no such directory.
-func copiesRoot() string {
+// UserFolder returns where this user keeps what outlasts a command. It is relative if the user has no such directory.
+func UserFolder() string {
 	state := cmp.Or(os.Getenv("XDG_STATE_HOME"), filepath.Join(sops.UserHome(), ".local", "state"))
-	return filepath.Join(state, "provision", "secrets")
+	return filepath.Join(state, "provision")
 }
+
+func copiesRoot() string { return filepath.Join(UserFolder(), "secrets") }
 
 // HasSecondCopy reports whether the stored keys would outlive this host. The home directory of a CI job ends with the job,
 // so only a push or XDG_STATE_HOME counts there (I25).

@@ -97,6 +97,7 @@ var blockerKinds = []struct {
 	{api.BlockerOutOfSync, causes.RolloutBlocked, api.ConditionOutOfSync, leftOutNodes},
 	{api.BlockerUnmanaged, causes.Unmanaged, api.ConditionOutOfSync, unmanagedMembers}, // it may have the machine or the name of a new node
 	{api.BlockerOutOfSync, causes.NotInstalled, api.ConditionOutOfSync, uninstalledNodes},
+	{api.BlockerWarning, "", api.ConditionDegraded, findWarnings}, // they keep no other work from being done, which may be their cure
 	{api.BlockerUnhealthy, causes.NeverSeen, api.ConditionUnknown, unseenCluster},
 }
 

@@ -25,6 +25,7 @@ import (
 func (f Facts) describeMachines() diagnosis.Facts {
 	facts := diagnosis.Facts{Cluster: f.Cluster, Quorum: f.Health.Quorum, Waiting: f.nameWaitingJob()}
 	facts.NeedsBackupKey = f.NeedsBackupKey
+	facts.IsOfCommand = f.IsOfCommand
 	facts.HadEtcd = !f.Record.EtcdSince.IsZero()
 	facts.Restoring = slices.ContainsFunc(f.Restores.Unfinished, func(r api.UnfinishedRestore) bool { return r.Cluster == f.Cluster })
 	jobs := f.findJobsOfNodes()

@@ -6,6 +6,7 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/status/diagnosis"
 )
 
 // This file has the blockers of a cluster whose nodes work.
@@ -28,4 +29,14 @@ func findDeadEndpoint(f Facts) []api.Blocker {
 		Step:     advice.Health.Of(f.Cluster).Run().After(issue.Hint),
 		Instead:  []advice.Step{move.If("to use another endpoint")},
 	}}
+}
+
+func findWarnings(f Facts) (found []api.Blocker) {
+	for _, d := range diagnosis.DiagnoseWarnings(f.machineFacts, f.Health.Findings) {
+		found = append(found, api.Blocker{
+			Cause: d.Cause, Reason: string(d.Cause), Nodes: d.Nodes, Summary: d.Summary, Evidence: d.Evidence, Step: d.Next, Instead: d.Instead,
+		})
+	}
+
+	return found
 }

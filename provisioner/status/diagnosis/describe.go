@@ -23,6 +23,7 @@ var describers = map[causes.Cause]func(examination, []Node) Diagnosis{
 	causes.PullFailed:       examination.describePullFailed,
 	causes.PoweredOff:       examination.describePoweredOff,
 	causes.BMCKey:           examination.describeBMCKey,
+	causes.BMCLogin:         examination.describeBMCLogin,
 	causes.OldMAC:           examination.describeOldMAC,
 	causes.Starting:         examination.describeStarting,
 	causes.NoNetwork:        examination.describeNoNetwork,
@@ -108,15 +109,28 @@ func (e examination) describePoweredOff(nodes []Node) Diagnosis {
 	}
 }
 
+const whyKeysChange = "A firmware update, a reset or a new mainboard changes a key. So does somebody who intercepts the connection."
+
 func (e examination) describeBMCKey(nodes []Node) Diagnosis {
 	evidence := quoteNodes(nodes, func(n Node) []string { return []string{n.BMCKey} })
-	evidence = append(evidence, "A firmware update, a reset or a new mainboard changes a key. So does somebody who intercepts the connection.")
+	evidence = append(evidence, whyKeysChange)
 
 	return Diagnosis{
 		Summary:  say(nodes, "does not respond, and its BMC has an unknown key", "do not respond, and their BMCs have unknown keys"),
 		Evidence: evidence,
 		Next:     advice.PinKeys(e.Cluster, listNames(nodes)...).Run(),
 		Instead:  e.offerDeadRemoval(nodes),
+	}
+}
+
+const whenLoginsRepeat = "The probes only log in again with another password, so that the account is not locked."
+
+func (e examination) describeBMCLogin(nodes []Node) Diagnosis {
+	return Diagnosis{
+		Summary:  say(nodes, "does not respond, and its BMC rejects the password", "do not respond, and their BMCs reject the password"),
+		Evidence: append(quoteNodes(nodes, func(n Node) []string { return []string{n.BMCLogin} }), whenLoginsRepeat),
+		Next:     e.correctLogin(),
+		Instead:  slices.Concat([]advice.Step{e.retryLogin(nodes)}, offerBootMenu(nodes), e.offerDeadRemoval(nodes)),
 	}
 }
 

@@ -140,6 +140,10 @@ func (e examination) findCauseOfHeld(n Node) causes.Cause {
 
 func (e examination) findCauseOfSilent(n Node) causes.Cause {
 	switch {
+	case n.BMCKey != "" && !n.Heartbeat: // a node that runs needs no BMC
+		return causes.BMCKey
+	case n.BMCLogin != "" && !n.Heartbeat:
+		return causes.BMCLogin
 	case n.WipedBy != "" && n.Job == NoJob:
 		return causes.Wiped
 	case n.report().Update != "": // some boards are off while their BIOS is written
@@ -148,8 +152,6 @@ func (e examination) findCauseOfSilent(n Node) causes.Cause {
 		return causes.PoweredOff
 	case n.isInPOST() && (n.isStuckInPOST() || !n.Starting):
 		return causes.InPOST
-	case n.BMCKey != "" && !n.Heartbeat: // a node that runs needs no BMC
-		return causes.BMCKey
 	case len(n.OldMACs) > 0 && !n.Heartbeat:
 		return causes.OldMAC
 	case n.Starting:
@@ -186,7 +188,7 @@ func attributeSilenceToQuorum(byCause map[causes.Cause][]Node) {
 		return
 	}
 
-	for _, cause := range []causes.Cause{causes.NoPowerState, causes.NoResponse} {
+	for _, cause := range []causes.Cause{causes.BMCLogin, causes.NoPowerState, causes.NoResponse} {
 		byCause[causes.NoQuorum] = append(byCause[causes.NoQuorum], byCause[cause]...)
 		delete(byCause, cause)
 	}

@@ -39,6 +39,7 @@ var (
 	withoutAPID = node{Reach: diagnosis.Silent, Power: diagnosis.On, Heartbeat: true, PortClosed: true}
 
 	rekeyed = node{Reach: diagnosis.Silent, Pinned: true, BMCKey: "the BMC's key has changed"}
+	refused = node{Reach: diagnosis.Isolated, BMCLogin: "the BMC has rejected the user root"}
 	oldMAC  = node{Reach: diagnosis.Silent, Power: diagnosis.On, Starting: true, OldMACs: []string{"0c:c4:7a:00:00:01"}}
 
 	inPOST   = reporting(bmcreport.Reading{Stage: bmcreport.InPOST})
@@ -51,7 +52,7 @@ var (
 	// states has every value of each fact that decides about a step.
 	states = []node{
 		healthy, unhealthy, off, silent, maintenance, heldAndDown, stale, inPOST, updating, atVolume, atClock, atPull, firewalled, withoutAPID,
-		rekeyed, oldMAC,
+		rekeyed, refused, oldMAC,
 		{},
 		{Reach: diagnosis.Silent},
 		{Reach: diagnosis.Isolated, Power: diagnosis.On},
@@ -340,6 +341,10 @@ func TestI24TheFirstCauseIsTheOneThatTheOthersDependOn(t *testing.T) {
 		"the BMCs of a silent site have new keys": {
 			[]node{rekeyed, rekeyed, rekeyed, {Reach: diagnosis.Isolated, BMCKey: rekeyed.BMCKey}},
 			answer{causes.BMCKey, "provision inventory discover --cluster prod --node 'n[1-4]' --pin --write", []advice.Verb{advice.Restore}},
+		},
+		"the BMCs of a silent site reject the password": {
+			[]node{refused, refused, refused, {Reach: diagnosis.Isolated}},
+			answer{causes.BMCLogin, "provision cluster health prod", []advice.Verb{advice.Reload, advice.Restore}},
 		},
 		"a pinned node has a new mainboard": {
 			[]node{healthy, {Reach: diagnosis.Silent, Hold: hold, Pinned: true, Swapped: "it has another UUID"}, healthy, healthy},

@@ -123,16 +123,11 @@ func (e examination) describeInPOST(nodes []Node) Diagnosis {
 }
 
 func (e examination) describeVolumeFailed(nodes []Node) Diagnosis {
-	work := "reattach or replace the disk of that volume"
-
 	return Diagnosis{
 		Summary:  say(nodes, "cannot finish its boot, because a volume has failed", "cannot finish their boot, because a volume has failed"),
 		Evidence: append(quoteTalos(nodes), quoteBMCs(nodes)...),
-		Next:     e.checkAgain(work),
-		Instead: []advice.Step{
-			advice.ConfigApply.Of(e.Cluster, nodes[0].Name).Run().After("correct it, and name the disk by its path in /dev/disk/by-id").
-				If("if the machine config names the wrong disk"),
-		},
+		Next:     e.replaceDisk(),
+		Instead:  []advice.Step{e.correctDisk(nodes[:1], "correct it, and name the disk by its path in /dev/disk/by-id")},
 	}
 }
 

@@ -18,6 +18,8 @@ type Facts struct {
 	HadEtcd bool
 	// NeedsBackupKey means that its snapshots are encrypted to backup.recipients.
 	NeedsBackupKey bool
+	// IsOfCommand means that no daemon runs.
+	IsOfCommand bool
 	// Restoring means that an etcd restore is unfinished, which decides about the control planes.
 	Restoring bool
 	// Waiting names the open job that cannot go on without the nodes that it Needs, such as "the upgrade to Talos v1.14.1".

@@ -58,6 +58,33 @@ func (e examination) checkAgain(work string) advice.Step {
 	return advice.Health.Of(e.Cluster).Run().After(work)
 }
 
+func (e examination) correctLogin() advice.Step {
+	work := "correct the BMC password, or bmc.username"
+	if !e.IsOfCommand {
+		work += "; restart the daemon if the password is in a variable"
+	}
+
+	return e.checkAgain(work)
+}
+
+// retryLogin returns the alternative that tries the same password once more.
+func (e examination) retryLogin(nodes []Node) advice.Step {
+	step := advice.Reload.Of(e.Cluster).Run().Noting("the daemon tries the same password once more, ten minutes after its rejection")
+	if e.IsOfCommand {
+		step = advice.PowerStatus.Of(e.Cluster, listNames(nodes)...).Run()
+	}
+
+	return step.If("if the account was corrected or unlocked on the BMC")
+}
+
+func (e examination) replaceDisk() advice.Step {
+	return e.checkAgain("reattach or replace the disk of that volume")
+}
+
+func (e examination) correctDisk(nodes []Node, work string) advice.Step {
+	return advice.ConfigApply.Of(e.Cluster, listNames(nodes)...).Run().After(work).If("if the machine config names the wrong disk")
+}
+
 func (e examination) openConsole(nodes []Node) advice.Step {
 	return advice.Console.Of(e.Cluster, nodes[0].Name).Run().As(advice.StepInspect)
 }

@@ -29,6 +29,9 @@ func (n *node) describeMachine(power reading) api.MachineFacts {
 	m.EmptyEtcd = m.AwaitsEtcd && n.Running.Etcd.Phase != "" && n.Running.Etcd.ID == ""
 	m.SameName = n.Foreign != "" && n.Running.Kubernetes.Name == n.Name
 
+	if power.isRejected {
+		m.BMCLogin = describeRejection(n.Node)
+	}
 	if key, agrees, why := identity.Compare([]identity.Facts{n.Facts()}, n.behindBMC); key != "" && !agrees {
 		m.Swapped = why
 	}
@@ -143,6 +146,7 @@ func (p *Prober) writeDiagnoses(c *cluster) {
 
 	facts := diagnosis.Facts{Cluster: c.Name, Quorum: c.findQuorum(), Restoring: p.isRestoreInterrupted(c)}
 	facts.NeedsBackupKey = p.from.NeedsBackupKey
+	facts.IsOfCommand = p.isOfCommand()
 	facts.HadEtcd = facts.Quorum != api.QuorumLost || p.hasHadEtcd(c)
 	byName := make(map[string]*node, len(c.nodes))
 

@@ -2,8 +2,10 @@ package probe
 
 import (
 	"context"
+	"errors"
 	"time"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/bmc/bmcreport"
 	"github.com/talos-provision/provision/inventory"
 )
@@ -29,6 +31,8 @@ type hardwareCheck struct {
 	asked time.Time
 	// unknownKey says why that attempt has not trusted the key of the BMC, or is "". pin is the fingerprint that it expected.
 	unknownKey, pin string
+	// isRejected means that the BMC has rejected the login of that attempt, or a later one of a plan or a job.
+	isRejected bool
 }
 
 // checkHardware starts the readings that are due. On request, it repeats those with a fault, which may have been repaired.
@@ -45,16 +49,22 @@ func (p *Prober) checkHardware(ctx context.Context, onRequest bool) (answers []<
 			continue
 		}
 
-		last := p.bmcs.recallHardware(n.ID())
-		lacksVolume := n.Running.Stall.IsAtVolume()
-		isRepeated := onRequest && (len(last.Faults) > 0 || lacksVolume || last.unknownKey != "")
-		isRepinned := last.unknownKey != "" && last.pin != n.BMC.Fingerprint
-		isDue := !isEarly && time.Since(last.asked) >= hardwareInterval || lacksVolume && time.Since(last.asked) >= volumeInterval
-		if !isRepeated && !isDue && !isRepinned {
+		if n.isRejected {
+			p.bmcs.noteRejection(n.ID())
+
 			continue
 		}
 
-		if answered := p.bmcs.readHardware(ctx, n.Node, p.from.BMC); answered != nil && isRepeated {
+		last := p.bmcs.recallHardware(n.ID())
+		lacksVolume := n.Running.Stall.IsAtVolume()
+		isRepeated := onRequest && (len(last.Faults) > 0 || lacksVolume || last.unknownKey != "")
+		isCorrected := last.isRejected || last.unknownKey != "" && last.pin != n.BMC.Fingerprint
+		isDue := !isEarly && time.Since(last.asked) >= hardwareInterval || lacksVolume && time.Since(last.asked) >= volumeInterval
+		if !isRepeated && !isDue && !isCorrected {
+			continue
+		}
+
+		if answered := p.bmcs.readHardware(ctx, n.Node, p.from.BMC); answered != nil && (isRepeated || isCorrected) {
 			answers = append(answers, answered)
 		}
 	}
@@ -66,14 +76,12 @@ func (c *bmcCache) readHardware(ctx context.Context, n inventory.Node, dial dial
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	if c.refused[accountOf(n)] != nil {
-		return nil
-	}
-
 	return c.start(ctx, "hardware of "+n.ID(), c.checkTurns, func(ctx context.Context) {
 		var reading bmcreport.Reading
 
 		client, err := dial(ctx, n)
+		isRejected := errors.Is(err, bmc.ErrUnauthorized)
+
 		if err == nil {
 			reading, err = client.Examine(ctx, bmcreport.Ask(bmcreport.TopicFaults))
 			_ = client.Close(ctx) // a failed logout does not change the answer
@@ -82,17 +90,43 @@ func (c *bmcCache) readHardware(ctx context.Context, n inventory.Node, dial dial
 		c.mu.Lock()
 		defer c.mu.Unlock()
 
-		c.noteRefusal(n, err)
-
 		check := c.hardware[n.ID()]
 		check.asked = time.Now()
 		check.unknownKey = describeUnknownKey(n.BMC, err)
 		check.pin = n.BMC.Fingerprint
+		check.isRejected = isRejected
 		if reading.Knows(bmcreport.TopicFaults) { // silence is no repair (I14)
 			check.Reading = reading
 		}
 		c.hardware[n.ID()] = check
 	})
+}
+
+// noteRejection makes a check due as soon as the node has another password.
+func (c *bmcCache) noteRejection(id string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	check := c.hardware[id]
+	check.isRejected = true
+	check.unknownKey = "" // that BMC would have got no password
+	c.hardware[id] = check
+}
+
+// noteHardware keeps what the BMC has said about a running node. During a hold, no check could tell that its login or its
+// key has been corrected.
+func (p *Prober) noteHardware(n *node) {
+	check := p.bmcs.recallHardware(n.ID())
+	n.hardware, n.bmcKey, n.bmcLogin = check.Reading, "", ""
+
+	if n.Known.Hold != nil || n.BMC.Address == "" || p.isOfCommand() {
+		return
+	}
+
+	n.bmcKey = check.unknownKey
+	if n.isRejected || check.isRejected && !n.InJob {
+		n.bmcLogin = describeRejection(n.Node)
+	}
 }
 
 func (c *bmcCache) recallHardware(id string) hardwareCheck {

@@ -55,6 +55,8 @@ type site struct {
 	bmcErr, accessErr     error
 	logins, opens, probes int
 	asking, mostAtOnce    int
+	password              string
+	rejections            bmc.Rejections
 }
 
 func withSite(t *testing.T, size int, test func(*site)) {
@@ -116,7 +118,9 @@ func (s *site) restart() {
 			return s.state.Tell(e)
 		},
 	}
-	s.prober.Follow(s.nodes, func() Sources { return Sources{Talos: s.open, BMC: s.dial} })
+	s.prober.Follow(s.nodes, func() Sources {
+		return Sources{Talos: s.open, BMC: s.dial, Rejections: &s.rejections, Password: s.readPassword}
+	})
 
 	if !s.checksHardware {
 		s.prober.began = time.Now().AddDate(1, 0, 0)
@@ -139,9 +143,17 @@ func (*site) FailureCauses(context.Context, string) ([]string, error) {
 
 func (*site) Redact(_ context.Context, _, message string) (string, error) { return message, nil }
 
-func (s *site) dial(context.Context, inventory.Node) (BMC, error) {
+func (s *site) readPassword(context.Context, inventory.BMC) (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	return s.password, nil
+}
+
+func (s *site) dial(_ context.Context, n inventory.Node) (BMC, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.rejections.Note(bmc.Config{Address: n.BMC.Address, Password: s.password}, s.bmcErr)
 	if s.logins++; s.bmcErr != nil {
 		return nil, s.bmcErr
 	}

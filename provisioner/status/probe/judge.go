@@ -2,7 +2,6 @@ package probe
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -125,8 +124,7 @@ func (n *node) leftInMaintenance() bool {
 func (p *Prober) judge() map[string]api.NodeHealth {
 	for _, n := range p.nodes {
 		n.notePower(p.bmcs.of(n.ID()))
-		check := p.bmcs.recallHardware(n.ID())
-		n.hardware, n.bmcKey = check.Reading, check.unknownKey
+		p.noteHardware(n)
 		if n.Answers() {
 			n.ranWithMACs = n.MACs
 		}
@@ -260,10 +258,8 @@ func (n *node) powerText(power reading) string {
 		return "it has no BMC to report its power state"
 	case n.Known.Hold != nil:
 		return "its BMC is not queried during a hold"
-	case errors.Is(power.err, bmc.ErrNotTried):
-		return "its BMC rejected this password, which is retried ten minutes after that, so that the account is not locked"
-	case errors.Is(power.err, bmc.ErrUnauthorized):
-		return "its BMC rejected the password, which is not retried until `provision reload`"
+	case power.isRejected:
+		return "its BMC has rejected the password"
 	case power.err != nil:
 		return "its BMC did not report the power state: " + power.err.Error()
 	case power.state == "":

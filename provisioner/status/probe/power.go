@@ -36,6 +36,8 @@ type reading struct {
 	facts identity.Facts
 	err   error
 	at    time.Time
+	// isRejected means that the BMC has rejected the login, now or before.
+	isRejected bool
 	// cameOn is the time of the first reading that was On after one that was Off.
 	cameOn time.Time
 	// report follows the other fields, and isExamining is true until then.
@@ -48,8 +50,9 @@ func (r reading) isStarting() bool {
 }
 
 // isFresh is false for a BMC that was unreachable, because another try costs it no login, and it may just have been mended.
+// A rejected login is only repeated with another password.
 func (r reading) isFresh(maxAge time.Duration) bool {
-	return time.Since(r.at) < maxAge && !errors.Is(r.err, bmc.ErrUnreachable)
+	return time.Since(r.at) < maxAge && !errors.Is(r.err, bmc.ErrUnreachable) && !r.isRejected
 }
 
 // follow returns the next reading.
@@ -87,21 +90,20 @@ type bmcCache struct {
 	readings map[string]reading
 	hardware map[string]hardwareCheck
 	underWay map[string]bool
-	// refused has the accounts whose password a BMC has refused. The pool would try it again every few minutes for as long
-	// as the node is down, which can lock the account (I10).
-	refused map[[2]string]error
 }
 
 func newBMCCache() *bmcCache {
 	return &bmcCache{
 		turns: make(chan struct{}, parallelBMCs), checkTurns: make(chan struct{}, parallelChecks),
-		readings: map[string]reading{}, hardware: map[string]hardwareCheck{}, underWay: map[string]bool{}, refused: map[[2]string]error{},
+		readings: map[string]reading{}, hardware: map[string]hardwareCheck{}, underWay: map[string]bool{},
 	}
 }
 
 // askBMCs reads the machines of the silent members, unless their reading is younger than maxAge. A hold keeps us off the BMC.
 func (p *Prober) askBMCs(ctx context.Context, maxAge time.Duration) {
 	onRequest := maxAge == 0
+	p.recallRejections(ctx, onRequest)
+
 	answers := p.checkHardware(ctx, onRequest)
 	outages := p.findOutages()
 
@@ -111,7 +113,7 @@ func (p *Prober) askBMCs(ctx context.Context, maxAge time.Duration) {
 		isOverdue := n.interrupted || outages[n.cluster] || n.isLateFromReboot()
 		mayBeOff := !n.InJob || (n.isInRollout() && isOverdue) || (n.interrupted && n.isPastConfig())
 		wanted := n.silent() && n.member() && mayBeOff && n.Known.Hold == nil && n.BMC.Address != ""
-		if answered := p.bmcs.refresh(ctx, n.Node, wanted, maxAge, n.askWhyDown(), p.from.BMC); answered != nil {
+		if answered := p.bmcs.refresh(ctx, n, wanted, maxAge, p.from.BMC); answered != nil {
 			answers = append(answers, answered)
 			asked = append(asked, n)
 		}
@@ -184,24 +186,26 @@ func (n *node) silent() bool {
 }
 
 // refresh starts a reading if one is due, and returns a channel that is closed at its end. Otherwise it returns nil.
-func (c *bmcCache) refresh(ctx context.Context, n inventory.Node, wanted bool, maxAge time.Duration, q bmcreport.Query, dial dialBMC) <-chan struct{} {
+func (c *bmcCache) refresh(ctx context.Context, n *node, wanted bool, maxAge time.Duration, dial dialBMC) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	id := n.ID()
 
-	switch refusal := c.refused[accountOf(n)]; {
+	switch {
 	case !wanted:
 		delete(c.readings, id)
 		return nil
-	case refusal != nil:
-		c.readings[id] = reading{err: refusal}
+	case n.isRejected:
+		c.readings[id] = reading{isRejected: true}
 		return nil
 	case c.readings[id].isFresh(maxAge):
 		return nil
 	}
 
-	return c.start(ctx, id, c.turns, func(ctx context.Context) { c.readSilent(ctx, n, q, dial) })
+	listed, q := n.Node, n.askWhyDown() // the work may outlast the sweep
+
+	return c.start(ctx, id, c.turns, func(ctx context.Context) { c.readSilent(ctx, listed, q, dial) })
 }
 
 // start returns nil if the work with that key is under way already. The caller holds the lock.
@@ -238,6 +242,8 @@ func (c *bmcCache) readSilent(ctx context.Context, n inventory.Node, q bmcreport
 	var machine bmc.Identity
 
 	client, err := dial(ctx, n)
+	isRejected := errors.Is(err, bmc.ErrUnauthorized)
+
 	if err == nil {
 		defer func() { _ = client.Close(ctx) }() // a failed logout does not change the answer
 
@@ -245,8 +251,9 @@ func (c *bmcCache) readSilent(ctx context.Context, n inventory.Node, q bmcreport
 	}
 
 	c.mu.Lock()
-	c.noteRefusal(n, err)
-	c.readings[n.ID()] = c.readings[n.ID()].follow(machine, err)
+	next := c.readings[n.ID()].follow(machine, err)
+	next.isRejected = isRejected
+	c.readings[n.ID()] = next
 	c.mu.Unlock()
 
 	if err != nil {
@@ -277,15 +284,6 @@ func identify(ctx context.Context, client BMC) (bmc.Identity, error) {
 	return bmc.Identity{PowerState: state}, err
 }
 
-func accountOf(n inventory.Node) [2]string { return [2]string{n.BMC.Address, n.BMC.Username} }
-
-// noteRefusal leaves a password that was not even tried to the pool, which tries it after its pause. The caller holds the lock.
-func (c *bmcCache) noteRefusal(n inventory.Node, err error) {
-	if errors.Is(err, bmc.ErrUnauthorized) && !errors.Is(err, bmc.ErrNotTried) {
-		c.refused[accountOf(n)] = err
-	}
-}
-
 func (c *bmcCache) of(id string) reading {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -294,13 +292,14 @@ func (c *bmcCache) of(id string) reading {
 
 // RetryPasswords allows one more try of each password that a BMC has refused, because a person may have corrected it.
 func (p *Prober) RetryPasswords() {
-	if p.bmcs == nil {
+	if p.from.Rejections == nil {
 		return
 	}
 
+	p.from.Rejections.AllowRetry()
+
 	p.bmcs.mu.Lock()
 	defer p.bmcs.mu.Unlock()
-	clear(p.bmcs.refused)
 
 	maps.DeleteFunc(p.bmcs.readings, func(_ string, r reading) bool { return r.err != nil })
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/bmc/bmcreport"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
@@ -54,6 +55,9 @@ type Sources struct {
 	Leases func() map[string][]netip.Addr
 	// NeedsBackupKey means that backup.recipients is set.
 	NeedsBackupKey bool
+	// Rejections gets the results of the logins of BMC, and of those of plans and jobs. Password is what BMC logs in with.
+	Rejections *bmc.Rejections
+	Password   func(context.Context, inventory.BMC) (string, error)
 }
 
 // Work says whether a job is changing a node.
@@ -110,6 +114,11 @@ type node struct {
 	hardware bmcreport.Reading
 	// bmcKey says why the last check of its hardware has not trusted the key of its BMC, or is "".
 	bmcKey string
+	// bmcLogin says which login the BMC of a running node has rejected, or is "".
+	bmcLogin string
+	// isRejected means that its BMC has rejected the password that was read at passwordRead.
+	isRejected   bool
+	passwordRead time.Time
 	// ranWithMACs are those that its file had at its last answer. Its config fits them.
 	ranWithMACs []string
 

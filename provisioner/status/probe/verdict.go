@@ -31,6 +31,7 @@ func (c *cluster) buildObservation() verdict.Observation {
 		if n.Answers() { // otherwise the diagnosis has its faults
 			seen.Hardware = n.hardware
 			seen.BMCKey = n.bmcKey
+			seen.BMCLogin = n.bmcLogin
 		}
 		o.Nodes = append(o.Nodes, seen)
 	}

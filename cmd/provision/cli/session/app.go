@@ -118,6 +118,7 @@ func NewApp(ctx context.Context, args []string, caller Caller, cancel context.Ca
 	a.placedOut.to = &a.Stdout
 	a.Out = wording.NewEscapingWriter(&a.placedOut)
 	a.ErrOut = wording.NewEscapingWriter(&a.placedErrOut)
+	a.BMCs.Rejections.File = a.locateRejections
 	return a
 }
 

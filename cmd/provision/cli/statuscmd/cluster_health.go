@@ -258,6 +258,9 @@ var summarizedWarnings = []struct {
 }{
 	{verdict.EndpointDead, "its Kubernetes endpoint does not respond"},
 	{verdict.StorageDegraded, "its storage is degraded"},
+	{verdict.VolumeFailed, "a volume has failed"},
+	{verdict.BMCKey, "a BMC has an unknown key"},
+	{verdict.BMCLogin, "a BMC rejects the password"},
 }
 
 // printUnmanaged advises no removal in a stale clone, where the members are probably a colleague's new nodes.
