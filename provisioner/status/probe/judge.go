@@ -171,7 +171,8 @@ func (p *Prober) judge() map[string]api.NodeHealth {
 
 // notePower keeps what the BMC of the node has said.
 func (n *node) notePower(power reading) {
-	if power.state == bmc.Off && power.at.After(n.Record.Since) { // no job waits that out
+	isOff := power.state == bmc.Off && (!n.mayCycle || power.staysOff())
+	if isOff && power.at.After(n.Record.Since) { // no job waits that out
 		n.InJob = false
 	}
 

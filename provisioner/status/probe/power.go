@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -26,7 +27,9 @@ const (
 	examineWait = 10 * time.Second
 	// longestLog is how far back the event log of a silent machine is read.
 	longestLog = 24 * time.Hour
-	// rebootTime is how long the node of a rollout may be silent before its BMC is asked.
+	// cycleTime is longer than a power cycle leaves a machine off. The BMC of a rollout's node is not asked sooner after a step.
+	cycleTime = 15 * time.Second
+	// rebootTime is how long the node of a rollout may be silent before a single reading counts.
 	rebootTime = 3 * time.Minute
 )
 
@@ -40,6 +43,8 @@ type reading struct {
 	isRejected bool
 	// cameOn is the time of the first reading that was On after one that was Off.
 	cameOn time.Time
+	// wentOff is the time of the first of the readings that were Off in a row, up to this one.
+	wentOff time.Time
 	// report follows the other fields, and isExamining is true until then.
 	report      bmcreport.Reading
 	isExamining bool
@@ -48,6 +53,9 @@ type reading struct {
 func (r reading) isStarting() bool {
 	return r.state == bmc.On && time.Since(r.cameOn) < diagnosis.BootTime
 }
+
+// staysOff reports whether the machine has been off for longer than in a power cycle.
+func (r reading) staysOff() bool { return r.state == bmc.Off && r.at.Sub(r.wentOff) >= cycleTime }
 
 // isFresh is false for a BMC that was unreachable, because another try costs it no login, and it may just have been mended.
 // A rejected login is only repeated with another password.
@@ -60,6 +68,10 @@ func (r reading) follow(answer bmc.Identity, err error) reading {
 	next := reading{state: answer.PowerState, facts: answer.Facts, err: err, at: time.Now(), cameOn: r.cameOn}
 	if r.state == bmc.Off && next.state != bmc.Off {
 		next.cameOn = next.at
+	}
+
+	if next.state == bmc.Off {
+		next.wentOff = cmp.Or(r.wentOff, next.at)
 	}
 
 	next.isExamining = err == nil
@@ -111,7 +123,10 @@ func (p *Prober) askBMCs(ctx context.Context, maxAge time.Duration) {
 
 	for _, n := range p.nodes {
 		isOverdue := n.interrupted || outages[n.cluster] || n.isLateFromReboot()
-		mayBeOff := !n.InJob || (n.isInRollout() && isOverdue) || (n.interrupted && n.isPastConfig())
+		n.mayCycle = n.InJob && n.isInRollout() && !isOverdue
+
+		isPastCycle := time.Since(n.Record.Since) > cycleTime
+		mayBeOff := !n.InJob || (n.isInRollout() && (isOverdue || isPastCycle)) || (n.interrupted && n.isPastConfig())
 		wanted := n.silent() && n.member() && mayBeOff && n.Known.Hold == nil && n.BMC.Address != ""
 		if answered := p.bmcs.refresh(ctx, n, wanted, maxAge, p.from.BMC); answered != nil {
 			answers = append(answers, answered)
@@ -191,6 +206,9 @@ func (c *bmcCache) refresh(ctx context.Context, n *node, wanted bool, maxAge tim
 	defer c.mu.Unlock()
 
 	id := n.ID()
+	if last := c.readings[id]; n.mayCycle && last.state == bmc.Off && !last.staysOff() {
+		maxAge = min(maxAge, cycleTime)
+	}
 
 	switch {
 	case !wanted:

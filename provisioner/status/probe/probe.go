@@ -124,6 +124,8 @@ type node struct {
 
 	// interrupted means that no process continues the job that is changing it.
 	interrupted bool
+	// mayCycle means that its rollout may be cycling its power, so that one reading of Off proves no outage.
+	mayCycle bool
 	// presumed means that it is a silent control plane of an etcd that has lost its quorum, and so lists no members.
 	presumed bool
 	// discovered means that Talos' cluster discovery has listed it while Kubernetes listed no Nodes.
