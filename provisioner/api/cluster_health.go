@@ -28,6 +28,22 @@ type ClusterHealth struct {
 	Certificates []Expiry      `json:"certificates,omitempty"`
 	// Quorum is held or lost. It is empty if that is unknown.
 	Quorum Quorum `json:"quorum,omitempty"`
+	// Moved is drift that only a probe finds. It does not count towards Status.
+	Moved []MovedNode `json:"moved,omitempty"`
+}
+
+// MovedNode is a member that runs at another address than its ip.
+type MovedNode struct {
+	Node    string `json:"node"`
+	Address string `json:"address"`
+	// IP is the value in its File.
+	IP   string `json:"ip"`
+	File string `json:"file"`
+	// MissingMAC is that of the NIC to which its machine config gives the ip, if the machine lacks that NIC. It stands in MACFile.
+	MissingMAC string `json:"missingMAC,omitempty"`
+	MACFile    string `json:"macFile,omitempty"`
+	// MACs are those that the machine has.
+	MACs []string `json:"macs,omitempty"`
 }
 
 // The codes of a HealthIssue that views treat apart. Package verdict has all of them.

@@ -49,6 +49,8 @@ func (pr *prober) syncs(l *leading, g source.Generation, records []store.Node) f
 			s.Message = "the last comparison is too old"
 		case len(differs[n.ID()]) > 0:
 			s.Status, s.Message = api.OutOfSync, strings.Join(differs[n.ID()], "; ")
+		case n.IP != "" && knownToDiffer(health.Address, n.IP) && health.Checked.After(g.Loaded):
+			s.Status, s.Message = api.OutOfSync, "address "+health.Address+", not "+n.IP
 		case !answered:
 			s.Message = "it was not included in the last comparison"
 		case ran.Partial:

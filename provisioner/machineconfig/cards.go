@@ -49,6 +49,15 @@ func (c Config) CheckLinks(ip string, present []talos.Link) (warnings []string, 
 // CheckMACs is CheckLinks for a machine of which only the MACs are known. It returns an error if the config names every card below
 // the address ip by another MAC.
 func (c Config) CheckMACs(ip string, macs []string) error {
+	missing := c.findMissingMACs(ip, macs)
+	if len(missing) == 0 {
+		return nil
+	}
+	return fmt.Errorf("its address needs the NIC %s, but the machine's known MACs are %s", strings.Join(missing, " or "), strings.Join(macs, ", "))
+}
+
+// findMissingMACs returns those of the cards below the address ip, unless the machine may have one of these cards.
+func (c Config) findMissingMACs(ip string, macs []string) []string {
 	l := &c.Of().Facts.Links
 	address, _ := netip.ParseAddr(ip) // no link has the zero address
 	var missing []string
@@ -62,10 +71,7 @@ func (c Config) CheckMACs(ip string, macs []string) error {
 		}
 		missing = append(missing, mac)
 	}
-	if len(missing) == 0 {
-		return nil
-	}
-	return fmt.Errorf("its address needs the NIC %s, but the machine's known MACs are %s", strings.Join(missing, " or "), strings.Join(macs, ", "))
+	return missing
 }
 
 var aliasOfMAC = regexp.MustCompile(`^\s*mac\(link\.\w+\) *== *["']([0-9a-f:]{17})["']\s*$`)

@@ -51,6 +51,7 @@ const (
 	Cordoned           Cause = "cordoned"
 	BackupFailing      Cause = "backup-failing"
 	SettingsOutdated   Cause = "settings-outdated"
+	OtherAddress       Cause = "other-address"
 	RolloutPending     Cause = "rollout-pending"
 	Unmanaged          Cause = "unmanaged-member"
 	NeverSeen          Cause = "never-seen"
@@ -65,8 +66,8 @@ func All() []Cause {
 
 	return append(all,
 		HealthRule, EndpointDead, NoInstaller, HoldBlocksJob, InstallFailed, RolloutFailed, JobUnfinished, Suspended, SourceUnreachable,
-		RotationUnfinished, RolloutBlocked, OnHold, Cordoned, BackupFailing, SettingsOutdated, RolloutPending, Unmanaged, NotInstalled,
-		FileLeft, NeverSeen,
+		RotationUnfinished, RolloutBlocked, OnHold, Cordoned, BackupFailing, SettingsOutdated, OtherAddress, RolloutPending, Unmanaged,
+		NotInstalled, FileLeft, NeverSeen,
 	)
 }
 

@@ -1,11 +1,13 @@
 package host
 
 import (
+	"cmp"
 	"path/filepath"
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -28,8 +30,22 @@ func useRepositoryPaths(configs machineconfig.Source, g source.Generation) insta
 
 // DiskOrigin names its files from the root of the repository.
 func (c checkoutConfigs) DiskOrigin(n inventory.Node) string {
-	onHost := filepath.Join(c.generation.Folder, n.File)
-	checkout := strings.TrimSuffix(onHost, c.generation.Locate(n))
+	return strings.ReplaceAll(c.Source.DiskOrigin(n), findCheckout(c.generation, n), "")
+}
 
-	return strings.ReplaceAll(c.Source.DiskOrigin(n), checkout, "")
+// findCheckout returns how the paths in the daemon's checkout begin, or "" for a folder.
+func findCheckout(g source.Generation, n inventory.Node) string {
+	return strings.TrimSuffix(filepath.Join(g.Folder, n.File), g.Locate(n))
+}
+
+// describeFiles names the files that an operator has to edit for a node at another address.
+func describeFiles(g source.Generation, n inventory.Node, moved api.MovedNode) api.MovedNode {
+	moved.File = g.Locate(n)
+
+	if missing := (machineconfig.Source{Inventory: g.Folder}).FindMissingNICs(n, moved.MACs); len(missing) > 0 {
+		moved.MissingMAC = missing[0].MAC
+		moved.MACFile = cmp.Or(strings.TrimPrefix(missing[0].File, findCheckout(g, n)), moved.File)
+	}
+
+	return moved
 }

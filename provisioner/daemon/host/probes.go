@@ -8,6 +8,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/status/probe"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -31,5 +32,7 @@ func (h *Host) ProbeSources(g source.Generation) probe.Sources {
 
 		Rejections: &cmp.Or(h.opts.BMCs, new(bmc.Pool)).Rejections,
 		Password:   h.opts.Password,
+
+		DescribeFiles: func(n inventory.Node, moved api.MovedNode) api.MovedNode { return describeFiles(g, n, moved) },
 	}
 }

@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
 // findOwner returns another node whose board is the one behind the BMC of a proposal, or "".
@@ -113,6 +115,12 @@ func (d *decider) followNICs(p *Proposal, reported []string) {
 	p.replace("bond.members", n.Bond.Members, follow(n.Bond.Members...)...)
 	if len(p.Repairs) > identifiers || n.ImpliesNIC() {
 		p.Notes = append(p.Notes, "the config on its disk names a NIC by its old MAC, so it may not get its address; "+wording.ManualURL("nodes.md#a-node-that-is-pinned-to-a-mac")+" says what to do")
+	}
+	for _, written := range (machineconfig.Source{Inventory: d.options.Inventory}).FindWrittenMACs(*n, gone) {
+		const text = "%s has the old MAC %s, so the node may come up at another address; replace it with %s, and run %s once the node runs"
+
+		successor := cmp.Or(successors[written.MAC], "that of another NIC")
+		p.Notes = append(p.Notes, fmt.Sprintf(text, written.File, written.MAC, successor, advice.ConfigApply.Of(n.Cluster, p.Name).Inline()))
 	}
 }
 

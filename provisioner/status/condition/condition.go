@@ -93,6 +93,7 @@ var blockerKinds = []struct {
 	{api.BlockerCordoned, causes.Cordoned, api.ConditionDegraded, cordons},
 	{api.BlockerBackup, causes.BackupFailing, api.ConditionDegraded, failingBackup},
 	{api.BlockerSettings, causes.SettingsOutdated, api.ConditionDegraded, outdatedSettings},
+	{api.BlockerOutOfSync, causes.OtherAddress, api.ConditionOutOfSync, findMovedNodes},
 	{api.BlockerOutOfSync, causes.RolloutPending, api.ConditionOutOfSync, manualRollouts},
 	{api.BlockerOutOfSync, causes.RolloutBlocked, api.ConditionOutOfSync, leftOutNodes},
 	{api.BlockerUnmanaged, causes.Unmanaged, api.ConditionOutOfSync, unmanagedMembers}, // it may have the machine or the name of a new node
@@ -237,6 +238,8 @@ func (f Facts) unknown() string {
 		return describeIssue(h.Findings[i])
 	case !f.isCompared() || f.Comparison.Stale(f.Now) || len(f.Comparison.Rollouts) > 0:
 		return "it is healthy, and has not been compared with the latest inventory yet"
+	case len(h.Moved) > 0:
+		return "it is healthy, but " + h.Moved[0].Node + " was at another address than its ip before the last change"
 	case len(f.Comparison.Unknown) > 0:
 		return "it is healthy, but was not fully compared: " + f.Comparison.Unknown[0]
 	case len(f.Backlog.ListUnknown()) > 0:

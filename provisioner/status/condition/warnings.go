@@ -6,6 +6,7 @@ import (
 	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/provisioner/api"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/status/diagnosis"
 )
 
@@ -31,8 +32,36 @@ func findDeadEndpoint(f Facts) []api.Blocker {
 	}}
 }
 
-func findWarnings(f Facts) (found []api.Blocker) {
-	for _, d := range diagnosis.DiagnoseWarnings(f.machineFacts, f.Health.Findings) {
+func findWarnings(f Facts) []api.Blocker {
+	return describeWarnings(diagnosis.DiagnoseWarnings(f.machineFacts, f.Health.Findings))
+}
+
+// findMovedNodes leaves a node to the rollout of its changed config, which may bring it back or renumber it. That takes a
+// comparison, and a probe that has seen what the last job has done.
+func findMovedNodes(f Facts) []api.Blocker {
+	if !f.isCompared() || !f.isProbedSinceChange() {
+		return nil
+	}
+
+	getsConfig := map[string]bool{}
+
+	for _, r := range f.rollouts() {
+		for _, n := range r.Nodes {
+			getsConfig[n.Node] = getsConfig[n.Node] || kinds.Of(r.Kind).Configures
+		}
+	}
+
+	moved := slices.DeleteFunc(slices.Clone(f.Health.Moved), func(n api.MovedNode) bool { return getsConfig[n.Node] && n.MissingMAC == "" })
+
+	return describeWarnings(diagnosis.DiagnoseMoves(f.machineFacts, moved))
+}
+
+func (f Facts) isProbedSinceChange() bool {
+	return !f.Health.Checked.Before(f.lastChange()) && !f.Health.Checked.Before(f.Inventory.Loaded)
+}
+
+func describeWarnings(all []diagnosis.Diagnosis) (found []api.Blocker) {
+	for _, d := range all {
 		found = append(found, api.Blocker{
 			Cause: d.Cause, Reason: string(d.Cause), Nodes: d.Nodes, Summary: d.Summary, Evidence: d.Evidence, Step: d.Next, Instead: d.Instead,
 		})

@@ -58,6 +58,8 @@ type Sources struct {
 	// Rejections gets the results of the logins of BMC, and of those of plans and jobs. Password is what BMC logs in with.
 	Rejections *bmc.Rejections
 	Password   func(context.Context, inventory.BMC) (string, error)
+	// DescribeFiles adds what the files of a node say about it. It renders the machine config, so its result is kept. It may be nil.
+	DescribeFiles func(inventory.Node, api.MovedNode) api.MovedNode
 }
 
 // Work says whether a job is changing a node.
@@ -121,6 +123,9 @@ type node struct {
 	passwordRead time.Time
 	// ranWithMACs are those that its file had at its last answer. Its config fits them.
 	ranWithMACs []string
+	// moved is what was found at movedAt, the last time that it was at a new address or had new files.
+	moved   api.MovedNode
+	movedAt time.Time
 
 	// interrupted means that no process continues the job that is changing it.
 	interrupted bool
@@ -235,7 +240,7 @@ func (p *Prober) openCredentials(retry time.Duration) {
 		}
 		n.Talos, n.Directory = client, client
 		n.Read = func(ctx context.Context, host string) talos.Running {
-			return client.Vitals(ctx, host, n.IsIdentifiedBy)
+			return client.Vitals(ctx, host, func(shown identity.Facts) bool { return !n.isOtherAddress(host) && n.IsIdentifiedBy(shown) })
 		}
 	}
 	p.opened = time.Now()

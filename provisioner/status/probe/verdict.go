@@ -100,7 +100,9 @@ func healthOf(found []verdict.Finding) api.NodeHealth {
 func (p *Prober) clusterHealths() (all []api.ClusterHealth) {
 	for _, name := range slices.Sorted(maps.Keys(p.clusters)) {
 		if c := p.clusters[name]; slices.ContainsFunc(c.nodes, func(n *node) bool { return n.health.Member }) {
-			all = append(all, c.health())
+			h := c.health()
+			h.Moved = p.listMoved(c)
+			all = append(all, h)
 		}
 	}
 	return all

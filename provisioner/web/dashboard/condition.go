@@ -87,6 +87,7 @@ var blockerKinds = map[string]needKind{
 var causeKinds = map[causes.Cause]needKind{
 	causes.HealthRule: needDegraded, causes.NoQuorum: needDegraded, causes.TalosUnreachable: needDegraded,
 	causes.NoNetwork: needUnprobed, causes.NotInstalled: needPerson, causes.SourceUnreachable: needWarning,
+	causes.OtherAddress: needWarning,
 }
 
 func (l *needList) addBlockers(now *snapshot, c commands) {
