@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/cosi-project/runtime/pkg/safe"
 	blockpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/block"
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
@@ -123,6 +124,36 @@ func (s *system) mountVolumes(cfg config.Config) {
 	if cfg != nil && s.disk().Installed() {
 		for _, v := range cfg.UserVolumeConfigs() {
 			s.describeUserVolume(v, all)
+		}
+
+		s.failHomelessVolumes(cfg, all)
+	}
+}
+
+// failHomelessVolumes publishes the volumes whose selector matches no disk, and removes those that the config no longer has.
+// The boot goes on without them (Talos 1.13: controllers/block/internal/volumes/locate.go).
+func (s *system) failHomelessVolumes(cfg config.Config, all []Partition) {
+	const noDisk = "no disks matched selector for volume"
+
+	var homeless []string
+
+	for _, v := range userVolumes(cfg) {
+		if labelled(all, v.label) != nil {
+			continue
+		}
+
+		homeless = append(homeless, v.label)
+		modify(s, block.NewVolumeStatus(block.NamespaceName, v.label), func(r *block.VolumeStatus) {
+			*r.TypedSpec() = block.VolumeStatusSpec{Phase: block.VolumePhaseFailed, Type: block.VolumeTypePartition, ErrorMessage: noDisk}
+		})
+	}
+
+	published, err := safe.StateListAll[*block.VolumeStatus](s.life, s.resources)
+	s.note(err)
+
+	for r := range published.All() {
+		if r.TypedSpec().ErrorMessage == noDisk && !slices.Contains(homeless, r.Metadata().ID()) {
+			s.note(s.resources.Destroy(s.life, r.Metadata()))
 		}
 	}
 }

@@ -56,6 +56,9 @@ func (cf *configuration) configure(ctx context.Context) (transition, error) {
 	if err != nil {
 		return transition{}, n.env.withDiskHint(n.Node, disks, failed(api.CauseInstallDisk, "%s: %w", n.diskNote(), err))
 	}
+	if refusal := checkVolumeDisks(n.config, disks, disk, n.diskNote()); refusal != nil {
+		return transition{}, refusal
+	}
 	config, warnings, err := cf.checkCards(ctx, host)
 	if err != nil {
 		return transition{}, err

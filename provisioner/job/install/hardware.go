@@ -88,13 +88,17 @@ func recordDisk(d talos.Disk, all []talos.Disk) store.Disk {
 	return disk
 }
 
-// judgeInstallDisk adds the install disk to the plan of a machine in maintenance, or holds it if that disk needs a wipe first.
+// judgeInstallDisk adds the install disk to the plan of a machine in maintenance, or holds it if that disk needs a wipe first, or
+// if a volume would have no disk.
 func (pl *planner) judgeInstallDisk(p PlanNode, disks []talos.Disk) PlanNode {
 	disk, err := p.config.SelectDisk(disks)
 	switch _, isHeld := errors.AsType[*diskinfo.HeldError](err); {
 	case isHeld:
 		return p.refuse(pl.env.withDiskHint(p.node, disks, held(api.CauseInstallDisk, "%w", err)))
 	case err == nil:
+		if refusal := checkVolumeDisks(p.config, disks, disk, "nothing was written"); refusal != nil {
+			return p.refuseConfig(refusal, refusal.Hint)
+		}
 		p.InstallDisk = describeDisk(disk, disks)
 		p.Warnings = append(p.Warnings, warnOfBootDisks(disk, disks)...)
 		if _, reason := diskinfo.Classify(disk); reason != "" && !disk.Virtual && slices.ContainsFunc(disks, isLocal) {
@@ -104,6 +108,19 @@ func (pl *planner) judgeInstallDisk(p PlanNode, disks []talos.Disk) PlanNode {
 		p.Warnings = append(p.Warnings, "its install disk is uncertain, so the run will fail: "+pl.env.withDiskHint(p.node, disks, failed(api.CauseInstallDisk, "%w", err)).Advice())
 	}
 	return p
+}
+
+// checkVolumeDisks returns the hold of a node with a volume that would get no disk, or nil. outcome begins its message.
+func checkVolumeDisks(config machineconfig.Config, disks []talos.Disk, system talos.Disk, outcome string) *Failure {
+	err := config.CheckVolumeDisks(disks, system)
+	if err == nil {
+		return nil
+	}
+
+	f := held(api.CauseMachineConfig, "%s: %w", outcome, err)
+	f.Hint = "add the disk, correct that selector, or keep that patch from this node; a volume on a remote disk is added after the installation"
+
+	return f
 }
 
 func isLocal(d talos.Disk) bool {
