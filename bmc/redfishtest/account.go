@@ -17,6 +17,13 @@ func (s *Service) ExpirePassword() {
 	s.expired = true
 }
 
+// SetPassword changes the password, as an administrator would. Open sessions continue.
+func (s *Service) SetPassword(password string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.password = password
+}
+
 // passwordExpired reports whether the password must be changed before a client may use the path.
 func (s *Service) passwordExpired(path string) bool {
 	s.mu.Lock()

@@ -92,6 +92,9 @@ func (m *Machine) connect(_ context.Context, version, cmdline string, cfg config
 		if i == m.lease.card {
 			port.Lease = orDefault(m.lease.address, m.IP) // a machine that was installed elsewhere has a reservation
 		}
+		if i == m.lease.card && m.troubles.hasOtherLease.Load() {
+			port.Lease = m.OtherLease()
+		}
 		if card.DHCP {
 			port.Lease = f.address(int(card.Native)<<8 + 10 + m.index%240)
 		}

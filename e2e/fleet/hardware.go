@@ -39,6 +39,9 @@ const (
 	DataDiskRepair = "data-disk-repair"
 	MirrorOutage   = "mirror-outage"
 	MirrorRecovery = "mirror-recovery"
+
+	NewBMCPassword = "new-bmc-password"
+	NewLease       = "new-lease"
 )
 
 // HardwareEvents lists what Undergo accepts.
@@ -63,6 +66,8 @@ func HardwareEvents() []HardwareEvent {
 		{DataDiskRepair, "that drive works again", repairDataDisks},
 		{MirrorOutage, "a new installation cannot pull the images of etcd and the kubelet", loseMirror},
 		{MirrorRecovery, "it can pull them again", regainMirror},
+		{NewBMCPassword, "the Redfish BMC has the password " + ChangedPassword, changePassword},
+		{NewLease, "DHCP gives Talos another address, and a server that is on boots again", renewLease},
 	}
 }
 

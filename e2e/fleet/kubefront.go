@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"net/http/httputil"
 	"net/netip"
@@ -43,11 +42,6 @@ func (k *kubernetes) startFront(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var lc net.ListenConfig
-	listener, err := lc.Listen(ctx, "tcp", netip.AddrPortFrom(address, kubernetesPort).String())
-	if err != nil {
-		return fmt.Errorf("listen for the Kubernetes API: %w", err)
-	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /version", k.serveVersion)
 	mux.Handle("/", proxy)
@@ -55,8 +49,7 @@ func (k *kubernetes) startFront(ctx context.Context) error {
 		Handler: k.whileServed(mux), TLSConfig: config, ConnState: k.conns.track,
 		ErrorLog: slog.NewLogLogger(k.fleet.config.Log.Handler(), slog.LevelDebug), ReadHeaderTimeout: 10 * time.Second,
 	}
-	k.work.Go(func() { _ = k.front.ServeTLS(listener, "", "") }) // ends with close
-	return nil
+	return k.serveAt(ctx, address)
 }
 
 // proxy forwards requests with the user and groups of the client's certificate.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -35,6 +36,8 @@ type kubernetes struct {
 	conns   frontConns
 	stop    context.CancelFunc
 	work    sync.WaitGroup
+	// listeners are those of front.
+	listeners []net.Listener
 	// told is what the kubelets reported last, by node; report alone uses it.
 	told map[string]talosnode.NodeReport
 	// written are the newest objects that each node has sent, and labelled the newest that its Node has taken.

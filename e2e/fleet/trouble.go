@@ -25,6 +25,8 @@ type troubles struct {
 	cutUpdates   atomic.Int32
 	hasDeadDisks atomic.Bool
 	lacksMirror  atomic.Bool
+	// hasOtherLease lasts, as a lease does.
+	hasOtherLease atomic.Bool
 }
 
 // CutUpdates returns how often the BMC was told to cut the power during a firmware update.

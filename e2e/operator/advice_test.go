@@ -121,7 +121,7 @@ func (w *world) mendBMC(v *views) bool {
 
 var pinCommand = regexp.MustCompile("`(provision inventory discover [^`]+ --pin --write)`")
 
-// takeNewKey follows the error of the operator's own command. No diagnosis has that step while the node runs.
+// takeNewKey follows the error of the operator's own command. While the node runs, only the hourly check of a daemon finds that key.
 func (w *world) takeNewKey(*views) bool {
 	commands := collectCommands(pinCommand, w.history.lastFailure)
 

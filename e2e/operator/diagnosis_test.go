@@ -145,7 +145,9 @@ func (w *world) workByHand(d diagnosis) bool {
 		return onlyShows(command) || isIncomplete(command) || isRetry || w.destroysNeedlessly(command) || slices.Contains(w.history.succeeded, command)
 	})
 
-	switch {
+	switch newIP := addressAdvice.FindStringSubmatch(d.work); {
+	case newIP != nil && w.history.noteAttempt(newIP[0], w.describeFacts()):
+		w.writeIP(newIP[1], newIP[2])
 	case strings.Contains(d.work, "BMC") && len(silent) > 0:
 		w.undergo(fleet.BMCRecovery, silent...)
 	case blamesVersion && w.repo.hasBadVersion():
@@ -164,6 +166,16 @@ func (w *world) workByHand(d diagnosis) bool {
 	}
 
 	return true
+}
+
+var (
+	addressAdvice = regexp.MustCompile("write `(ip: [\\d.]+)` into \\S*(nodes/prod/[\\w-]+\\.yaml)")
+	ipLine        = regexp.MustCompile(`(?m)^ip: .*$`)
+)
+
+func (w *world) writeIP(line, file string) {
+	w.repo.write(file, ipLine.ReplaceAllString(w.repo.read(file), line))
+	w.push()
 }
 
 // readTimeAdvice returns the first setting for a time server that a step names, with the file that it is appended to.

@@ -34,6 +34,10 @@ const (
 	firmwareUpdate eventKind = "BIOS update of"
 	failedVolume   eventKind = "failed data volume of"
 	deadMirror     eventKind = "add, behind a dead mirror,"
+	newLease       eventKind = "new lease of"
+	newBMCPassword eventKind = "new password in all BMCs"
+	newBMCKey      eventKind = "new key in the BMC of"
+	deadEndpoint   eventKind = "dead Kubernetes endpoint"
 	// These are only in the known days, so that the seeds keep their stories.
 	jumboFrames   eventKind = "jumbo frames"
 	otherPatch    eventKind = "another patch instead"
@@ -41,7 +45,6 @@ const (
 	correctedDisk eventKind = "corrected installDisk of"
 	installNewer  eventKind = "installation with a newer version"
 	lateAPI       eventKind = "late Talos API of"
-	newBMCKey     eventKind = "new key in the BMC of"
 	gitClean      eventKind = "git clean"
 	fullDisk      eventKind = "full disk of the daemon"
 	blockedNTS    eventKind = "new minor version, in a network that blocks NTS"
@@ -51,7 +54,7 @@ const (
 var kindOrder = []eventKind{
 	newVersion, badVersion, newPatch, revert, addNode, moveNode, deleteNode, removeNode, reboot, reinstall,
 	hold, stop, kill, emptyState, powerLoss, siteOutage, silentBMC, deadServer, swappedDisk, swappedPart,
-	haltInPOST, firmwareUpdate, failedVolume, deadMirror,
+	haltInPOST, firmwareUpdate, failedVolume, deadMirror, newLease, newBMCPassword, newBMCKey, deadEndpoint,
 }
 
 // target says which nodes an event may name.
@@ -108,19 +111,25 @@ var eventKinds = map[eventKind]kindOfEvent{
 	failedVolume:   {weight: 2, isFault: true, target: targetAny, apply: failVolume},
 	deadMirror:     {weight: 2, target: targetSpare, startsJob: true, fits: hasSpare, apply: addNodeBehindDeadMirror},
 
+	newLease:       {weight: 3, isFault: true, target: targetWorker, spends: true, apply: renewLease},
+	newBMCPassword: {weight: 2, isFault: true, variant: "a plan meets it", fits: lacks(newBMCPassword), apply: changeBMCPasswords},
+	newBMCKey:      {weight: 2, isFault: true, target: targetAny, apply: renewBMCKeys},
+	deadEndpoint:   {weight: 2, isFault: true, fits: lacks(deadEndpoint), apply: stopEndpoint},
+
 	jumboFrames:   {startsJob: true, apply: commitJumboFrames},
 	otherPatch:    {apply: replacePatch},
 	swappedServer: {apply: swapServerSilently},
 	correctedDisk: {apply: correctInstallDisk},
 	installNewer:  {startsJob: true, apply: installNewVersion},
 	lateAPI:       {apply: delayTalosAPI},
-	newBMCKey:     {apply: renewBMCKeys},
 	gitClean:      {apply: cleanCheckout},
 	fullDisk:      {apply: fillDaemonsDisk},
 	blockedNTS:    {startsJob: true, variant: "patches configure the network", apply: commitVersionWithNTS},
 }
 
 func hasSpare(s story) bool { return !s.has(addNode) && !s.has(deadMirror) }
+
+func lacks(kind eventKind) func(story) bool { return func(s story) bool { return !s.has(kind) } }
 
 func lacksVersion(s story) bool { return !s.has(newVersion) && !s.has(badVersion) }
 
@@ -342,6 +351,8 @@ func delayTalosAPI(w *world, e event) {
 }
 
 func silenceBMC(w *world, e event) { w.undergo(fleet.BMCSilence, e.nodes...) }
+
+func renewLease(w *world, e event) { w.undergo(fleet.NewLease, e.nodes...) }
 
 func renewBMCKeys(w *world, e event) { w.undergo(fleet.NewBMCKey, e.nodes...) }
 

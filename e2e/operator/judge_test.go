@@ -41,9 +41,9 @@ type machineState struct {
 	isPowered, isReady bool
 	// installation changes with each new installation, and is empty without one.
 	installation string
-	// cluster, version and patch are empty unless it runs a config.
-	cluster, version, patch string
-	boots                   int
+	// cluster, version, patch and address are empty unless it runs a config.
+	cluster, version, patch, address string
+	boots                            int
 }
 
 func newJudge(w *world) *judge {
@@ -91,6 +91,7 @@ func (j *judge) readFleet() map[string]machineState {
 			s.isReady = c.Nodes[i].Ready && c.Nodes[i].InKubernetes
 			s.cluster = c.Name
 			s.version = c.Nodes[i].Version
+			s.address = c.Nodes[i].NodeIP
 			s.patch = string(patchLabel.Find(m.ActiveConfig()))
 		}
 
@@ -244,6 +245,14 @@ func (j *judge) checkReady(cluster string) {
 		if s.isReady && j.hasJumboFrames(n.Name) != wantsJumboFrames {
 			j.report(ruleTruthful, "%s is called Ready, but %s has another MTU than its config asks for", cluster, n.Name)
 		}
+
+		if lease := j.w.machine(n.Name).OtherLease().String(); s.address == lease && n.IP != lease {
+			j.report(ruleTruthful, "%s is called Ready, but %s runs at %s, and its file has %s", cluster, n.Name, lease, n.IP)
+		}
+	}
+
+	if _, isDead := j.w.troubled[deadEndpoint]; isDead && cluster == "prod" {
+		j.report(ruleTruthful, "%s is called Ready, but its Kubernetes endpoint is dead", cluster)
 	}
 
 	j.checkNodeObjects(cluster, listed)

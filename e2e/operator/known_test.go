@@ -89,6 +89,21 @@ var knownDays = map[string]story{
 		{kind: newBMCKey, nodes: []string{"node-02", "node-04"}, until: atRest},
 		{kind: newVersion},
 	}},
+	"a worker gets a new lease": {hasDaemon: true, events: []event{
+		{kind: newLease, nodes: []string{"node-05"}},
+	}},
+	"a worker comes back from its upgrade with a new lease": {events: []event{
+		{kind: newVersion, until: atBoot, pauseAt: "node-05"},
+		{kind: newLease, nodes: []string{"node-05"}},
+	}},
+	"the site loses its power while all BMCs reject the password": {hasDaemon: true, events: []event{
+		{kind: newBMCPassword, until: atRest},
+		{kind: siteOutage},
+	}},
+	"a version is merged while the Kubernetes endpoint is dead": {hasDaemon: true, events: []event{
+		{kind: deadEndpoint, until: atRest},
+		{kind: newVersion},
+	}},
 	"a control plane with a pinned BMC gets a new mainboard": {hasDaemon: true, events: []event{
 		{kind: swappedPart, nodes: []string{"node-02"}},
 	}},

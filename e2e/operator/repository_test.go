@@ -40,8 +40,10 @@ type repository struct {
 	mountsDisk bool
 	// ownsNetwork leaves the network to the patches, as in an adopted cluster.
 	ownsNetwork bool
-	gateway     netip.Addr
-	patches     int
+	// leased is the node that takes its address from DHCP, or "".
+	leased  string
+	gateway netip.Addr
+	patches int
 }
 
 func (r *repository) path(name string) string { return filepath.Join(r.dir, name) }
@@ -139,8 +141,10 @@ gateway: %[4]s
 `, firstVersion, f.Endpoint(cluster), cluster, r.gateway, diskPatch))
 }
 
-const networkPatch = `{apiVersion: v1alpha1, kind: HostnameConfig, auto: "off", hostname: %s}
----
+const hostnamePatch = `{apiVersion: v1alpha1, kind: HostnameConfig, auto: "off", hostname: %s}
+`
+
+const networkPatch = hostnamePatch + `---
 {apiVersion: v1alpha1, kind: LinkConfig, name: eth0, addresses: [{address: %s/16}], routes: [{gateway: %s}]}
 `
 
@@ -160,6 +164,11 @@ labels:
 
 	if r.pinsDisks {
 		text += "installDisk: " + m.Device(systemDisk).Symlinks[0] + "\n"
+	}
+
+	if m.Name == r.leased {
+		r.write("patches/"+m.Name+".yaml", fmt.Sprintf(hostnamePatch, m.Name))
+		text += "networkFrom: patches\nextraConfigPatches: [../../patches/" + m.Name + ".yaml]\n"
 	}
 
 	if r.ownsNetwork {

@@ -80,6 +80,23 @@ func (s story) losesQuorumForGood(next event) bool {
 	return hasLeftEtcd && victim != last.pauseAt && slices.Contains(controlPlanes, victim)
 }
 
+// findLeased returns the worker that takes its address from DHCP, or "".
+func (s story) findLeased() string {
+	i := slices.IndexFunc(s.events, func(e event) bool { return e.kind == newLease })
+	if i < 0 {
+		return ""
+	}
+
+	return s.events[i].nodes[0]
+}
+
+// leasesAfterInstalling reports whether a node would get a lease from another DHCP server than the one that has installed it.
+func (s story) leasesAfterInstalling(next event) bool {
+	installs := func(e event) bool { return e.kind == reinstall && slices.Contains(e.nodes, next.nodes[0]) }
+
+	return next.kind == newLease && slices.ContainsFunc(s.events, installs)
+}
+
 func (s story) hasJob() bool {
 	return slices.ContainsFunc(s.events, func(e event) bool { return eventKinds[e.kind].startsJob || eventKinds[e.kind].spends })
 }
@@ -151,7 +168,7 @@ func (d *drawer) drawEvent() (e event, fits bool) {
 
 	if kind.target != targetNone {
 		e.nodes = d.drawNodes(kind.target)
-		if len(e.nodes) == 0 || d.story.losesQuorumForGood(e) {
+		if len(e.nodes) == 0 || d.story.losesQuorumForGood(e) || d.story.leasesAfterInstalling(e) {
 			return e, false
 		}
 	}

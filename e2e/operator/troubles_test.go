@@ -5,10 +5,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/provisioner/kubernetes"
 )
 
-// This file has the faults that only a BMC or Talos can name. The operator does not know of them until a screen does.
+// This file has the faults that only a BMC, Talos or a failed connection can name. The operator does not know of them until a screen does.
 
 // volumeDisk is mounted by machine.disks in the stories with a failed volume.
 const volumeDisk = "/dev/vdc"
@@ -17,13 +19,17 @@ const volumeDisk = "/dev/vdc"
 type trouble struct {
 	signs []string
 	cure  []string
+	// mend, if set, is work that no machine undergoes.
+	mend func(*world)
 }
 
 var troubles = map[eventKind]trouble{
-	haltInPOST:     {[]string{fleet.FailedDIMM}, []string{fleet.DIMMSwap, fleet.PowerReturn}},
-	firmwareUpdate: {[]string{"firmware update"}, []string{fleet.UpdateEnd}},
-	failedVolume:   {[]string{volumeDisk + "-1", fleet.FailedDrive}, []string{fleet.DataDiskRepair}},
-	deadMirror:     {[]string{"no route to host"}, []string{fleet.MirrorRecovery}},
+	haltInPOST:     {signs: []string{fleet.FailedDIMM}, cure: []string{fleet.DIMMSwap, fleet.PowerReturn}},
+	firmwareUpdate: {signs: []string{"firmware update"}, cure: []string{fleet.UpdateEnd}},
+	failedVolume:   {signs: []string{volumeDisk + "-1", fleet.FailedDrive}, cure: []string{fleet.DataDiskRepair}},
+	deadMirror:     {signs: []string{"no route to host"}, cure: []string{fleet.MirrorRecovery}},
+	newBMCPassword: {signs: []string{"correct the BMC password", bmc.ErrUnauthorized.Error()}, mend: correctPassword},
+	deadEndpoint:   {signs: []string{"Kubernetes endpoint", kubernetes.ErrUnreachable.Error()}, mend: startEndpoint},
 }
 
 func (w *world) beginTrouble(e event, hardwareEvents ...string) {
@@ -49,6 +55,36 @@ func failVolume(w *world, e event) { w.beginTrouble(e, fleet.DataDiskFault, flee
 func addNodeBehindDeadMirror(w *world, e event) {
 	w.beginTrouble(e, fleet.MirrorOutage)
 	commitNewNode(w, e)
+}
+
+// changeBMCPasswords leaves the old one in the password file.
+func changeBMCPasswords(w *world, e event) {
+	for _, m := range w.fleet.Machines() {
+		e.nodes = append(e.nodes, m.Name)
+	}
+
+	w.beginTrouble(e, fleet.NewBMCPassword)
+
+	if e.variant {
+		w.ask("provision plan --cluster prod")
+	}
+}
+
+func correctPassword(w *world) { w.repo.write("bmc-password", fleet.ChangedPassword+"\n") }
+
+func stopEndpoint(w *world, e event) {
+	w.disturb()
+	w.beginTrouble(e)
+
+	if err := w.fleet.StopEndpoint(w.t.Context(), "prod"); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func startEndpoint(w *world) {
+	if err := w.fleet.StartEndpoint(w.t.Context(), "prod"); err != nil {
+		w.t.Fatal(err)
+	}
 }
 
 // mendTrouble ends a fault that the program has named.
@@ -79,5 +115,11 @@ func (w *world) endTrouble(kind eventKind) {
 
 	for _, name := range troubles[kind].cure {
 		w.undergo(name, names...)
+	}
+
+	if mend := troubles[kind].mend; mend != nil {
+		w.note("the operator ends the %s", kind)
+		w.disturb()
+		mend(w)
 	}
 }

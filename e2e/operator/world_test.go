@@ -67,6 +67,7 @@ func startWorld(t *testing.T, program string, s story) *world {
 		troubled: map[eventKind][]string{},
 		isHeld:   map[string]bool{}, isSilent: map[string]bool{}, isBroken: map[string]bool{},
 	}
+	w.repo.leased = s.findLeased()
 	w.repo.ownsNetwork = slices.ContainsFunc(s.events, func(e event) bool { return e.kind == blockedNTS && e.variant })
 
 	if err := os.Symlink(program, filepath.Join(w.home, "provision")); err != nil {
