@@ -151,7 +151,8 @@ func (m *Member) explainForeign(r talos.Running) string {
 
 	isNamed := r.Kubernetes.Name == m.Name
 	fileKey, fileAgrees, _ := identity.Compare([]identity.Facts{m.Facts()}, r.Facts)
-	fitsFile := isNamed && r.Host == m.IP && (fileKey == "" || fileAgrees)
+	fitsAtIP := r.Host == m.IP && (fileKey == "" || fileAgrees)
+	fitsFile := isNamed && (fitsAtIP || fileAgrees && fileKey.OfOneNode())
 
 	switch key, agrees, why := m.compare(r.Facts); {
 	case agrees && key.OfOneNode():
