@@ -68,7 +68,7 @@ func TestI10RepeatedCommandsSendARejectedPasswordOnceAndOnlyForASilentMember(t *
 func TestALoginThatAPlanHasSeenRejectedDegradesTheClusterUntilItsFileChanges(t *testing.T) {
 	t.Parallel()
 
-	s := probedSite(t, fleet.Config{Clusters: oneAndOne, PerChassis: 1}, "")
+	s := probedSite(t, fleet.Config{Kubernetes: true, Clusters: oneAndOne, PerChassis: 1}, "")
 	s.allowInstalls()
 
 	d := launchDaemon(t, s.Fleet)

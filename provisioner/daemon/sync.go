@@ -49,7 +49,7 @@ func (pr *prober) syncs(l *leading, g source.Generation, records []store.Node) f
 			s.Message = "the last comparison is too old"
 		case len(differs[n.ID()]) > 0:
 			s.Status, s.Message = api.OutOfSync, strings.Join(differs[n.ID()], "; ")
-		case n.IP != "" && knownToDiffer(health.Address, n.IP) && health.Checked.After(g.Loaded):
+		case isAtOtherAddress(g, n, health):
 			s.Status, s.Message = api.OutOfSync, "address "+health.Address+", not "+n.IP
 		case !answered:
 			s.Message = "it was not included in the last comparison"
@@ -73,6 +73,10 @@ func lastChanges(records []store.Node) map[string]time.Time {
 		}
 	}
 	return changed
+}
+
+func isAtOtherAddress(g source.Generation, n inventory.Node, health api.NodeHealth) bool {
+	return knownToDiffer(health.Address, n.IP) && health.Checked.After(g.Loaded)
 }
 
 func knownToDiffer(a, b string) bool { return a != "" && b != "" && a != b }

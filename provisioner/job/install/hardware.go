@@ -118,7 +118,7 @@ func checkVolumeDisks(config machineconfig.Config, disks []talos.Disk, system ta
 	}
 
 	f := held(api.CauseMachineConfig, "%s: %w", outcome, err)
-	f.Hint = "add the disk, correct that selector, or keep that patch from this node; a volume on a remote disk is added after the installation"
+	f.Hint = "add the disk, correct that selector, or keep that patch from this node until it is installed"
 
 	return f
 }

@@ -56,8 +56,9 @@ func (env *environment) findInstallDisk(ctx context.Context, config machineconfi
 	if err != nil {
 		return env.withDiskHint(m.Node, nil, held(api.CauseInstallDisk, "it was not wiped, because it could not be installed afterwards: %w", err)), ""
 	}
-	inMaintenance := slices.DeleteFunc(slices.Clone(disks), func(d talos.Disk) bool { return d.DevPath != target.DevPath && diskinfo.NeedsInitiator(d) })
-	if refusal := checkVolumeDisks(config, inMaintenance, target, "it was not wiped"); refusal != nil {
+	isMissingInMaintenance := func(d talos.Disk) bool { return d.DevPath != target.DevPath && diskinfo.NeedsInitiator(d) }
+	lasting := slices.DeleteFunc(slices.Clone(disks), isMissingInMaintenance)
+	if refusal := checkVolumeDisks(config, lasting, target, "it was not wiped"); refusal != nil {
 		return refusal, ""
 	}
 	if m.Disks, m.InstallDisk = disks, target.DevPath; target.Members != nil {

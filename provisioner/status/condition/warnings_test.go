@@ -18,7 +18,8 @@ type factChange = func(*condition.Facts)
 
 func warnOf(code verdict.Code, node string) factChange {
 	return func(f *condition.Facts) {
-		f.Health.Findings = append(f.Health.Findings, api.HealthIssue{Code: string(code), Status: api.ClusterHealthy, Node: node, Text: "a fault"})
+		issue := api.HealthIssue{Code: string(code), Status: api.ClusterHealthy, Node: node, Text: "a fault"}
+		f.Health.Findings = append(f.Health.Findings, issue)
 	}
 }
 
@@ -45,6 +46,7 @@ func TestI24WhatAJobWillNeedIsACauseWhileTheNodesWork(t *testing.T) {
 	t.Parallel()
 
 	const check = "provision cluster health prod"
+	const pin = "provision inventory discover --cluster prod --node 'n[1-2]' --pin --write"
 
 	type summary struct {
 		Status api.ConditionStatus
@@ -54,6 +56,7 @@ func TestI24WhatAJobWillNeedIsACauseWhileTheNodesWork(t *testing.T) {
 
 	deadEndpoint := warnOf(verdict.EndpointDead, "")
 	refusedRollout := needs(api.Rollout{Automatic: true, Findings: []api.Obstacle{{Code: string(finding.CodeKubernetesAPI)}}})
+	roll := func(f *condition.Facts) { f.Rollout.Active = true }
 	commit := func(f *condition.Facts) { f.Inventory.Loaded = f.Now.Add(time.Second) }
 
 	for name, c := range map[string]struct {
@@ -69,7 +72,7 @@ func TestI24WhatAJobWillNeedIsACauseWhileTheNodesWork(t *testing.T) {
 			summary{api.ConditionUnhealthy, []causes.Cause{causes.PoweredOff}, "provision bmc power on --cluster prod --node n0"},
 		},
 		"a dead endpoint follows from a control plane in a job": {
-			[]factChange{deadEndpoint, putControlPlane(api.NodeHealth{Status: lifecycle.Progressing}), func(f *condition.Facts) { f.Rollout.Active = true }},
+			[]factChange{deadEndpoint, putControlPlane(api.NodeHealth{Status: lifecycle.Progressing}), roll},
 			summary{Status: api.ConditionProgressing},
 		},
 		"one node has a failed volume and a rejected login": {
@@ -78,7 +81,7 @@ func TestI24WhatAJobWillNeedIsACauseWhileTheNodesWork(t *testing.T) {
 		},
 		"two BMCs have new keys": {
 			[]factChange{warnOf(verdict.BMCKey, "n1"), warnOf(verdict.BMCKey, "n2")},
-			summary{api.ConditionDegraded, []causes.Cause{causes.BMCKey}, "provision inventory discover --cluster prod --node 'n[1-2]' --pin --write"},
+			summary{api.ConditionDegraded, []causes.Cause{causes.BMCKey}, pin},
 		},
 		"a new lease": {[]factChange{move("")}, summary{api.ConditionOutOfSync, []causes.Cause{causes.OtherAddress}, check}},
 		"a patch with an old MAC": {

@@ -24,14 +24,12 @@ func (n *node) describeMachine(power reading) api.MachineFacts {
 	m := api.MachineFacts{ControlPlane: n.ControlPlane, Install: n.Install, BMC: n.BMC.Address, Starting: power.isStarting()}
 	m.Pinned = n.BMC.Fingerprint != ""
 	m.BMCKey = describeUnknownKey(n.BMC, power.err)
+	m.BMCLogin = n.describeLogin(power.isRejected)
 	m.NeverReady = n.Known.Installing != nil
 	m.AwaitsEtcd = n.Answers() && n.Running.Etcd.Waiting
 	m.EmptyEtcd = m.AwaitsEtcd && n.Running.Etcd.Phase != "" && n.Running.Etcd.ID == ""
 	m.SameName = n.Foreign != "" && n.Running.Kubernetes.Name == n.Name
 
-	if power.isRejected {
-		m.BMCLogin = describeRejection(n.Node)
-	}
 	if key, agrees, why := identity.Compare([]identity.Facts{n.Facts()}, n.behindBMC); key != "" && !agrees {
 		m.Swapped = why
 	}

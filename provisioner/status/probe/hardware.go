@@ -55,21 +55,29 @@ func (p *Prober) checkHardware(ctx context.Context, onRequest bool) (answers []<
 			continue
 		}
 
-		last := p.bmcs.recallHardware(n.ID())
-		lacksVolume := n.Running.Stall.IsAtVolume()
-		isRepeated := onRequest && (len(last.Faults) > 0 || lacksVolume || last.unknownKey != "")
-		isCorrected := last.isRejected || last.unknownKey != "" && last.pin != n.BMC.Fingerprint
-		isDue := !isEarly && time.Since(last.asked) >= hardwareInterval || lacksVolume && time.Since(last.asked) >= volumeInterval
-		if !isRepeated && !isDue && !isCorrected {
+		isDue, isAwaited := p.bmcs.recallHardware(n.ID()).isDue(n, isEarly, onRequest)
+		if !isDue {
 			continue
 		}
 
-		if answered := p.bmcs.readHardware(ctx, n.Node, p.from.BMC); answered != nil && (isRepeated || isCorrected) {
+		if answered := p.bmcs.readHardware(ctx, n.Node, p.from.BMC); answered != nil && isAwaited {
 			answers = append(answers, answered)
 		}
 	}
 
 	return answers
+}
+
+// isDue reports whether the next check of a node is due. The sweep waits for one that may end a finding.
+func (last hardwareCheck) isDue(n *node, isEarly, onRequest bool) (isDue, isAwaited bool) {
+	lacksVolume := n.Running.Stall.IsAtVolume()
+	isRepeated := onRequest && (len(last.Faults) > 0 || lacksVolume || last.unknownKey != "")
+	isCorrected := last.isRejected || last.unknownKey != "" && last.pin != n.BMC.Fingerprint
+	isOld := !isEarly && time.Since(last.asked) >= hardwareInterval || lacksVolume && time.Since(last.asked) >= volumeInterval
+
+	isAwaited = isRepeated || isCorrected
+
+	return isAwaited || isOld, isAwaited
 }
 
 func (c *bmcCache) readHardware(ctx context.Context, n inventory.Node, dial dialBMC) <-chan struct{} {
@@ -124,9 +132,7 @@ func (p *Prober) noteHardware(n *node) {
 	}
 
 	n.bmcKey = check.unknownKey
-	if n.isRejected || check.isRejected && !n.InJob {
-		n.bmcLogin = describeRejection(n.Node)
-	}
+	n.bmcLogin = n.describeLogin(n.isRejected || check.isRejected && !n.InJob)
 }
 
 func (c *bmcCache) recallHardware(id string) hardwareCheck {

@@ -6,7 +6,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/safety/power"
 )
 
@@ -58,10 +57,15 @@ func (p *Prober) TakeLoginNews() bool {
 	return p.from.Rejections != nil && p.from.Rejections.TakeNews()
 }
 
-func describeRejection(n inventory.Node) string {
+// describeLogin returns "" unless it is rejected.
+func (n *node) describeLogin(isRejected bool) string {
+	if !isRejected {
+		return ""
+	}
+
 	text := "the BMC has rejected the user " + n.BMC.Username
 
-	if source := power.ConfigOf(n).PasswordSource; source != "" {
+	if source := power.ConfigOf(n.Node).PasswordSource; source != "" {
 		text += " with the password from " + source
 	}
 

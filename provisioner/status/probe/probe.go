@@ -240,7 +240,9 @@ func (p *Prober) openCredentials(retry time.Duration) {
 		}
 		n.Talos, n.Directory = client, client
 		n.Read = func(ctx context.Context, host string) talos.Running {
-			return client.Vitals(ctx, host, func(shown identity.Facts) bool { return !n.isOtherAddress(host) && n.IsIdentifiedBy(shown) })
+			isEnough := func(shown identity.Facts) bool { return !n.isOtherAddress(host) && n.IsIdentifiedBy(shown) }
+
+			return client.Vitals(ctx, host, isEnough)
 		}
 	}
 	p.opened = time.Now()
