@@ -28,6 +28,7 @@ func TestADeadEndpointDegradesAHealthyClusterUntilItRespondsAgain(t *testing.T) 
 	s.awaitCause(causes.EndpointDead)
 
 	d := launchDaemon(t, s.Fleet)
+	d.untilVerdict(api.ClusterHealthy)
 	d.untilCondition("the dead endpoint", isDegradedBy(causes.EndpointDead))
 
 	if r := s.provision("remove", "node-02", "--dry-run"); r.status != exitRefused || strings.Contains(r.out+r.err, "--kubeconfig") {
@@ -72,6 +73,7 @@ func TestALoginThatAPlanHasSeenRejectedDegradesTheClusterUntilItsFileChanges(t *
 	s.allowInstalls()
 
 	d := launchDaemon(t, s.Fleet)
+	d.untilVerdict(api.ClusterHealthy)
 	d.untilCondition("the cluster to be Ready", isReadyCondition)
 
 	s.undergo("node-01", fleet.NewBMCPassword)
