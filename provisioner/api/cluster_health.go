@@ -28,6 +28,22 @@ type ClusterHealth struct {
 	Certificates []Expiry      `json:"certificates,omitempty"`
 	// Quorum is held or lost. It is empty if that is unknown.
 	Quorum Quorum `json:"quorum,omitempty"`
+	// Moved is drift that only a probe finds. It does not count towards Status.
+	Moved []MovedNode `json:"moved,omitempty"`
+}
+
+// MovedNode is a member that runs at another address than its ip.
+type MovedNode struct {
+	Node    string `json:"node"`
+	Address string `json:"address"`
+	// IP is the value in its File.
+	IP   string `json:"ip"`
+	File string `json:"file"`
+	// MissingMAC is that of the NIC to which its machine config gives the ip, if the machine lacks that NIC. It stands in MACFile.
+	MissingMAC string `json:"missingMAC,omitempty"`
+	MACFile    string `json:"macFile,omitempty"`
+	// MACs are those that the machine has.
+	MACs []string `json:"macs,omitempty"`
 }
 
 // The codes of a HealthIssue that views treat apart. Package verdict has all of them.
@@ -35,6 +51,9 @@ const (
 	IssueCordoned      = "cordoned-by-provision"
 	IssueHardwareFault = "hardware-fault"
 	IssueBMCKey        = "bmc-key"
+	IssueBMCLogin      = "bmc-login"
+	IssueVolumeFailed  = "volume-failed"
+	IssueEndpointDead  = "endpoint-dead"
 )
 
 // HealthIssue is one reason why a cluster is not healthy. With the status Healthy, it is a warning.
@@ -44,7 +63,7 @@ type HealthIssue struct {
 	Status ClusterStatus `json:"status"`
 	// Node is empty if it concerns the whole cluster.
 	Node string `json:"node,omitempty"`
-	// Subject is a controller, a static pod, a diagnostic, an alarm or a certificate.
+	// Subject is a controller, a static pod, a diagnostic, an alarm, a certificate, a volume or an endpoint.
 	Subject string `json:"subject,omitempty"`
 	Text    string `json:"text"`
 	Hint    string `json:"hint,omitempty"`
@@ -52,7 +71,12 @@ type HealthIssue struct {
 
 // IsBlocker reports whether the condition of the cluster has the issue.
 func (i HealthIssue) IsBlocker() bool {
-	return i.Status == ClusterUnhealthy || i.Code == IssueCordoned
+	return i.Status == ClusterUnhealthy || i.Code == IssueCordoned || i.Degrades()
+}
+
+// Degrades reports whether the issue is a warning that needs an operator, although the nodes work.
+func (i HealthIssue) Degrades() bool {
+	return slices.Contains([]string{IssueEndpointDead, IssueBMCKey, IssueBMCLogin, IssueVolumeFailed}, i.Code)
 }
 
 // EtcdSize is the database of one etcd member, in bytes. Quota is 0 if it is unknown or unlimited.
@@ -101,7 +125,7 @@ func (h ClusterHealth) Notices() (notices []HealthIssue) {
 // ListBMCWarnings returns the warnings about running nodes that only a reading of their BMCs can find.
 func (h ClusterHealth) ListBMCWarnings() []HealthIssue {
 	return slices.DeleteFunc(slices.Clone(h.Findings), func(f HealthIssue) bool {
-		return f.Code != IssueHardwareFault && f.Code != IssueBMCKey
+		return f.Code != IssueHardwareFault && f.Code != IssueBMCKey && f.Code != IssueBMCLogin
 	})
 }
 

@@ -16,6 +16,7 @@ const (
 	NoTimeSync       Cause = "no-time-sync"
 	PoweredOff       Cause = "powered-off"
 	BMCKey           Cause = "bmc-key"
+	BMCLogin         Cause = "bmc-login"
 	OldMAC           Cause = "old-mac"
 	Starting         Cause = "starting"
 	NoNetwork        Cause = "no-network"
@@ -38,6 +39,7 @@ const (
 	InventoryRejected  Cause = "inventory-rejected"
 	RestoreUnfinished  Cause = "restore-unfinished"
 	HealthRule         Cause = "health-rule"
+	EndpointDead       Cause = "endpoint-dead"
 	InstallFailed      Cause = "install-failed"
 	NoInstaller        Cause = "no-installer"
 	RolloutFailed      Cause = "rollout-failed"
@@ -49,6 +51,7 @@ const (
 	Cordoned           Cause = "cordoned"
 	BackupFailing      Cause = "backup-failing"
 	SettingsOutdated   Cause = "settings-outdated"
+	OtherAddress       Cause = "other-address"
 	RolloutPending     Cause = "rollout-pending"
 	Unmanaged          Cause = "unmanaged-member"
 	NeverSeen          Cause = "never-seen"
@@ -62,15 +65,16 @@ func All() []Cause {
 	all = append(all, urgent...)
 
 	return append(all,
-		HealthRule, NoInstaller, HoldBlocksJob, InstallFailed, RolloutFailed, JobUnfinished, Suspended, SourceUnreachable, RotationUnfinished,
-		RolloutBlocked, OnHold, Cordoned, BackupFailing, SettingsOutdated, RolloutPending, Unmanaged, NotInstalled, FileLeft, NeverSeen,
+		HealthRule, EndpointDead, NoInstaller, HoldBlocksJob, InstallFailed, RolloutFailed, JobUnfinished, Suspended, SourceUnreachable,
+		RotationUnfinished, RolloutBlocked, OnHold, Cordoned, BackupFailing, SettingsOutdated, OtherAddress, RolloutPending, Unmanaged,
+		NotInstalled, FileLeft, NeverSeen,
 	)
 }
 
 // urgent come before every job. A hold is only among them if nothing else can bring the quorum back, because a planned
 // repair must not hide an outage.
 var urgent = []Cause{
-	HoldBlocksQuorum, PoweredOff, NewHardware, InPOST, FirmwareUpdate, BMCKey, OldMAC, Starting, NoNetwork, UpgradeNotBooted,
+	HoldBlocksQuorum, PoweredOff, NewHardware, InPOST, FirmwareUpdate, BMCKey, BMCLogin, OldMAC, Starting, NoNetwork, UpgradeNotBooted,
 	NoPowerState, NoResponse, TalosUnreachable, VolumeFailed, NoTimeSync, PullFailed, NoQuorum, StaleEtcd, Wiped, NoConfig, OtherMachine,
 }
 

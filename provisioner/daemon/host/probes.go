@@ -1,11 +1,14 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"time"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/status/probe"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -42,5 +45,10 @@ func (h *Host) ProbeSources(g source.Generation) probe.Sources {
 		Leases: h.leases(),
 
 		NeedsBackupKey: len(h.BackupConfig().Recipients) > 0,
+
+		Rejections: &cmp.Or(h.opts.BMCs, new(bmc.Pool)).Rejections,
+		Password:   h.opts.Password,
+
+		DescribeFiles: func(n inventory.Node, moved api.MovedNode) api.MovedNode { return describeFiles(g, n, moved) },
 	}
 }

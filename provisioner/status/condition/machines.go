@@ -25,6 +25,7 @@ import (
 func (f Facts) describeMachines() diagnosis.Facts {
 	facts := diagnosis.Facts{Cluster: f.Cluster, Quorum: f.Health.Quorum, Waiting: f.nameWaitingJob()}
 	facts.NeedsBackupKey = f.NeedsBackupKey
+	facts.IsOfCommand = f.IsOfCommand
 	facts.HadEtcd = !f.Record.EtcdSince.IsZero()
 	facts.Restoring = slices.ContainsFunc(f.Restores.Unfinished, func(r api.UnfinishedRestore) bool { return r.Cluster == f.Cluster })
 	jobs := f.findJobsOfNodes()
@@ -236,6 +237,10 @@ var (
 
 // isSymptom reports whether the diagnosis explains a finding of the verdict or of a plan.
 func (f Facts) isSymptom(code string, nodes ...string) bool {
+	if code == string(finding.CodeKubernetesAPI) && findDeadEndpoint(f) != nil {
+		return true
+	}
+
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(name string) bool { return name == "" })
 	if len(nodes) > 0 && !slices.ContainsFunc(nodes, func(name string) bool { return !f.isExplained(name) }) {
 		return true

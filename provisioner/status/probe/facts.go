@@ -24,6 +24,7 @@ func (n *node) describeMachine(power reading) api.MachineFacts {
 	m := api.MachineFacts{ControlPlane: n.ControlPlane, Install: n.Install, BMC: n.BMC.Address, Starting: power.isStarting()}
 	m.Pinned = n.BMC.Fingerprint != ""
 	m.BMCKey = describeUnknownKey(n.BMC, power.err)
+	m.BMCLogin = n.describeLogin(power.isRejected)
 	m.NeverReady = n.Known.Installing != nil
 	m.AwaitsEtcd = n.Answers() && n.Running.Etcd.Waiting
 	m.EmptyEtcd = m.AwaitsEtcd && n.Running.Etcd.Phase != "" && n.Running.Etcd.ID == ""
@@ -143,6 +144,7 @@ func (p *Prober) writeDiagnoses(c *cluster) {
 
 	facts := diagnosis.Facts{Cluster: c.Name, Quorum: c.findQuorum(), Restoring: p.isRestoreInterrupted(c)}
 	facts.NeedsBackupKey = p.from.NeedsBackupKey
+	facts.IsOfCommand = p.isOfCommand()
 	facts.HadEtcd = facts.Quorum != api.QuorumLost || p.hasHadEtcd(c)
 	byName := make(map[string]*node, len(c.nodes))
 

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/bmc/bmcreport"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
@@ -56,6 +57,11 @@ type Sources struct {
 	Leases func() map[string][]netip.Addr
 	// NeedsBackupKey means that backup.recipients is set.
 	NeedsBackupKey bool
+	// Rejections gets the results of the logins of BMC, and of those of plans and jobs. Password is what BMC logs in with.
+	Rejections *bmc.Rejections
+	Password   func(context.Context, inventory.BMC) (string, error)
+	// DescribeFiles adds what the files of a node say about it. It renders the machine config, so its result is kept. It may be nil.
+	DescribeFiles func(inventory.Node, api.MovedNode) api.MovedNode
 }
 
 // Work says whether a job is changing a node.
@@ -115,11 +121,21 @@ type node struct {
 	hardware bmcreport.Reading
 	// bmcKey says why the last check of its hardware has not trusted the key of its BMC, or is "".
 	bmcKey string
+	// bmcLogin says which login the BMC of a running node has rejected, or is "".
+	bmcLogin string
+	// isRejected means that its BMC has rejected the password that was read at passwordRead.
+	isRejected   bool
+	passwordRead time.Time
 	// ranWithMACs are those that its file had at its last answer. Its config fits them.
 	ranWithMACs []string
+	// moved is what was found at movedAt, the last time that it was at a new address or had new files.
+	moved   api.MovedNode
+	movedAt time.Time
 
 	// interrupted means that no process continues the job that is changing it.
 	interrupted bool
+	// mayCycle means that its rollout may be cycling its power, so that one reading of Off proves no outage.
+	mayCycle bool
 	// presumed means that it is a silent control plane of an etcd that has lost its quorum, and so lists no members.
 	presumed bool
 	// discovered means that Talos' cluster discovery has listed it while Kubernetes listed no Nodes.
@@ -229,7 +245,9 @@ func (p *Prober) openCredentials(retry time.Duration) {
 		}
 		n.Talos, n.Directory = client, client
 		n.Read = func(ctx context.Context, host string) talos.Running {
-			return client.Vitals(ctx, host, n.IsIdentifiedBy)
+			isEnough := func(shown identity.Facts) bool { return !n.isOtherAddress(host) && n.IsIdentifiedBy(shown) }
+
+			return client.Vitals(ctx, host, isEnough)
 		}
 	}
 	p.opened = time.Now()

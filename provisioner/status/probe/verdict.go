@@ -31,6 +31,7 @@ func (c *cluster) buildObservation() verdict.Observation {
 		if n.Answers() { // otherwise the diagnosis has its faults
 			seen.Hardware = n.hardware
 			seen.BMCKey = n.bmcKey
+			seen.BMCLogin = n.bmcLogin
 		}
 		o.Nodes = append(o.Nodes, seen)
 	}
@@ -99,7 +100,9 @@ func healthOf(found []verdict.Finding) api.NodeHealth {
 func (p *Prober) clusterHealths() (all []api.ClusterHealth) {
 	for _, name := range slices.Sorted(maps.Keys(p.clusters)) {
 		if c := p.clusters[name]; slices.ContainsFunc(c.nodes, func(n *node) bool { return n.health.Member }) {
-			all = append(all, c.health())
+			h := c.health()
+			h.Moved = p.listMoved(c)
+			all = append(all, h)
 		}
 	}
 	return all
