@@ -3,10 +3,12 @@ package identity
 import (
 	"cmp"
 	"slices"
+	"sync"
 )
 
 // Index decides which candidate a machine is. It is safe for concurrent use.
 type Index struct {
+	mu         sync.RWMutex
 	candidates []candidate
 	owners     map[string][]owner
 }
@@ -31,17 +33,33 @@ type owner struct {
 // candidates and of their facts does not matter.
 func NewIndex(candidates []Candidate) *Index {
 	x := &Index{
-		candidates: make([]candidate, 0, len(candidates)),
+		candidates: make([]candidate, len(candidates)),
 		owners:     make(map[string][]owner, len(candidates)),
 	}
 	for i, c := range candidates {
-		k := know(c.Name, c.Facts)
-		x.candidates = append(x.candidates, k)
-		for _, claim := range k.claims {
-			x.owners[claim.token] = append(x.owners[claim.token], owner{candidate: int32(i), rank: claim.rank})
-		}
+		x.Replace(i, c)
 	}
 	return x
+}
+
+// Replace puts another candidate at a position. With thousands of them, that is much cheaper than a new index.
+func (x *Index) Replace(i int, c Candidate) {
+	k := know(c.Name, c.Facts)
+	position := int32(i) //nolint:gosec // no fleet has that many nodes
+
+	x.mu.Lock()
+	defer x.mu.Unlock()
+
+	for _, claim := range x.candidates[i].claims {
+		x.owners[claim.token] = slices.DeleteFunc(x.owners[claim.token], func(o owner) bool { return o.candidate == position })
+	}
+
+	x.candidates[i] = k
+	for _, claim := range k.claims {
+		owners := x.owners[claim.token]
+		at, _ := slices.BinarySearchFunc(owners, position, func(o owner, p int32) int { return cmp.Compare(o.candidate, p) })
+		x.owners[claim.token] = slices.Insert(owners, at, owner{candidate: position, rank: claim.rank})
+	}
 }
 
 // know normalises what several sources report about one machine.
@@ -122,6 +140,8 @@ type Collision struct {
 // It is normal that the boards of a chassis share a serial or chassis serial. A shared board
 // serial, UUID or MAC is a mistake, or comes from a broken machine.
 func (x *Index) Collisions() []Collision {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
 	var found []Collision
 	for token, owners := range x.owners {
 		if len(owners) < 2 {

@@ -36,6 +36,8 @@ import "slices"
 // with the previous candidate, and also the machine's board serial, UUID or MAC. The machine's
 // system serial is enough if the previous candidate only shared the chassis serial.
 func (x *Index) Match(observed Facts) Verdict {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
 	s := x.see(observed)
 	verdict := s.verdict()
 	if verdict.Outcome != Conflict {

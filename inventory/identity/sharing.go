@@ -9,6 +9,8 @@ const mostSharing = 64
 // Sharing returns the positions of the candidates that have a value in common with a machine. Only
 // these need a Compare.
 func (x *Index) Sharing(observed Facts) []int {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
 	var found []int
 	for _, c := range claims(observed) {
 		owners := x.owners[c.token]

@@ -14,6 +14,8 @@ type Trait struct {
 // Traits returns the values of the i-th candidate of the index with the other candidates that share
 // them. The strongest key comes first.
 func (x *Index) Traits(i int) []Trait {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
 	if i < 0 || i >= len(x.candidates) {
 		return nil
 	}

@@ -128,13 +128,12 @@ func (f *Fleet) Learn(id string, reported identity.Facts) {
 	if !known {
 		return
 	}
-	if known, ok := f.learned[id]; ok && reflect.DeepEqual(known, reported) {
-		return // building the index is expensive with thousands of nodes
-	}
 	inventoryFacts := f.candidates[i].Facts[0]
 	f.candidates[i].Facts = []identity.Facts{inventoryFacts, reported}
 	f.learned[id] = reported
-	f.index = nil
+	if f.index != nil {
+		f.index.Replace(i, f.candidates[i])
+	}
 }
 
 // Reported returns what the BMC of a node reported. It is empty if the BMC was not asked yet.
