@@ -22,6 +22,10 @@ func KeyOf[T string | []byte](inputs ...T) Key {
 	return Key(sum.Sum(nil))
 }
 
+// PerNode is the Size of a table that a command fills for each node and then reads again. It is for 5,000 nodes with three
+// entries each. A table that is too small for such a pass has lost nearly every result before the next.
+const PerNode = 16_000
+
 // Table has the results of one kind of work. It is safe for concurrent use.
 type Table[V any] struct {
 	// Keep is how long a result is used, and KeepFailure how long an error is. Both begin when the work ends.
@@ -31,6 +35,7 @@ type Table[V any] struct {
 
 	mu      sync.Mutex
 	entries map[Key]*entry[V]
+	cleaned time.Time // when the expired ones were last dropped
 }
 
 type entry[V any] struct {
@@ -72,13 +77,18 @@ func (t *Table[V]) finish(e *entry[V], err error) {
 	}
 }
 
-// makeRoom drops the expired results of a full table, and then any others until a quarter of it is free.
+// makeRoom drops the expired results now and then, so that a daemon does not fill a large table with them. Of a full table,
+// it then drops any others until a quarter is free.
 func (t *Table[V]) makeRoom() {
 	if t.entries == nil {
 		t.entries = map[Key]*entry[V]{}
 	}
-	if len(t.entries) >= t.Size {
+	isFull := len(t.entries) >= t.Size
+	if isFull || time.Since(t.cleaned) > t.Keep {
 		maps.DeleteFunc(t.entries, func(_ Key, e *entry[V]) bool { return e.expired() })
+		t.cleaned = time.Now()
+	}
+	if isFull {
 		maps.DeleteFunc(t.entries, func(Key, *entry[V]) bool { return len(t.entries) > t.Size*3/4 })
 	}
 }

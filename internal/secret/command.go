@@ -129,7 +129,7 @@ func (b *bounded) Write(p []byte) (int, error) {
 }
 
 // outputs are kept briefly: all nodes of one plan share a call, and the next plan sees a changed secret.
-var outputs = memo.Table[string]{Keep: 30 * time.Second, KeepFailure: keepFailure, Size: 4096}
+var outputs = memo.Table[string]{Keep: 30 * time.Second, KeepFailure: keepFailure, Size: memo.PerNode}
 
 // Output returns what a command prints in a folder. Its errors are an ErrUnavailable, except for ErrTooLong.
 func Output(ctx context.Context, dir string, words []string) ([]byte, error) {

@@ -28,7 +28,7 @@ type unavailable struct{ error }
 
 func (u unavailable) Unwrap() []error { return []error{u.error, ErrUnavailable} }
 
-var decrypted = memo.Table[string]{Keep: time.Hour, KeepFailure: keepFailure, Size: 4096}
+var decrypted = memo.Table[string]{Keep: time.Hour, KeepFailure: keepFailure, Size: memo.PerNode}
 
 // Read returns the plaintext of a file of a kind that sops may have encrypted.
 func Read(ctx context.Context, kind input.Kind, path string) (input.Text, error) {

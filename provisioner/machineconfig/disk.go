@@ -8,12 +8,14 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/block"
 	"github.com/siderolabs/talos/pkg/machinery/cel"
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/talos/diskinfo"
 )
@@ -158,13 +160,22 @@ func (i Install) says() string {
 	return "machine.install.disk " + i.Disk
 }
 
+// diskMatches are shared, because most nodes have the same, and CEL is slow to parse.
+var diskMatches = memo.Table[cel.Expression]{Keep: 5 * time.Minute, Size: 256}
+
+func parseDiskMatch(match string) (cel.Expression, error) {
+	return diskMatches.Get(memo.KeyOf(match), func() (cel.Expression, error) {
+		return cel.ParseBooleanExpression(match, celenv.DiskLocator())
+	})
+}
+
 // matcher returns a function that reports whether a disk is selected.
 func (i Install) matcher() (func(talos.Disk) (bool, error), error) {
 	switch {
 	case i.bothForms:
 		return nil, errors.New("the config has machine.install and an UnattendedInstallConfig, which Talos rejects: keep one of them")
 	case i.Match != "":
-		expression, err := cel.ParseBooleanExpression(i.Match, celenv.DiskLocator())
+		expression, err := parseDiskMatch(i.Match)
 		if err != nil {
 			return nil, fmt.Errorf("%s is invalid: %w", i.says(), withoutPosition(err))
 		}

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/cel"
-	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/inventory"
@@ -66,7 +65,7 @@ func (c Config) Mirrored() bool {
 
 // selector returns the expression for the members. It must be about whole disks, because nothing else is checked.
 func (a array) selector() (cel.Expression, error) {
-	expression, err := cel.ParseBooleanExpression(a.match, celenv.DiskLocator())
+	expression, err := parseDiskMatch(a.match)
 	if err != nil {
 		return expression, fmt.Errorf("%s must select whole disks, by disk and not by volume: %w", a.says(), withoutPosition(err))
 	}

@@ -23,7 +23,7 @@ import (
 const InventoryPart = "the config that the inventory generates"
 
 // made has configs by their inputs, because a plan needs each one several times.
-var made = memo.Table[Config]{Keep: 5 * time.Minute, Size: 2048}
+var made = memo.Table[Config]{Keep: 5 * time.Minute, Size: memo.PerNode}
 
 // generate returns what `talosctl gen config` makes of the inventory's values, and the patch with the
 // node's own ones. The user's patches follow both, and so have the last word.
@@ -45,7 +45,8 @@ func (s Source) generate(n inventory.Node) (Config, []patch, error) {
 		if err != nil {
 			return c, err
 		}
-		return c.withAccepted(bundle)
+		c, err = c.withAccepted(bundle)
+		return c.generatedFrom(from.Data), err
 	})
 	if err != nil {
 		return Config{}, nil, problem(n, "secretsBundle", inventory.RuleConfigInputs, "", "the machine config of %s cannot be generated: %w", n.ID(), Redacted(err))
@@ -55,14 +56,14 @@ func (s Source) generate(n inventory.Node) (Config, []patch, error) {
 		return Config{}, nil, problem(n, "ip", inventory.RuleConfigInputs, "fix or remove it", "%w", err)
 	}
 	patches, err := ownPatch(own)
-	return base.generatedFrom(from.Data), patches, err
+	return base, patches, err
 }
 
 func ownPatch(text string) ([]patch, error) {
 	if text == "" {
 		return nil, nil
 	}
-	loaded, err := configpatcher.LoadPatch([]byte(text))
+	loaded, err := loadPatch([]byte(text))
 	return []patch{{Part: Part{field: "secretsBundle", File: InventoryPart, Data: []byte(text)}, steps: []configpatcher.Patch{loaded}}}, err
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // extents spares parsing a shared patch once more for each node.
-var extents = memo.Table[input.Extent]{Keep: 5 * time.Minute, Size: 4096}
+var extents = memo.Table[input.Extent]{Keep: 5 * time.Minute, Size: memo.PerNode}
 
 // withinLimits returns the extent of a part, or an error if no library may see it.
 func withinLimits(n inventory.Node, p Part) (input.Extent, error) {

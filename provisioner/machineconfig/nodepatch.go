@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/siderolabs/talos/pkg/machinery/cel"
-	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/meta"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/network"
@@ -180,7 +178,7 @@ func (p *generatedPatch) installDisk(n inventory.Node, base Config, contract *co
 		}
 		return nil
 	}
-	d.ProvisioningSpec.DiskSelector.Match, err = cel.ParseBooleanExpression(matchOfNode(n), celenv.DiskLocator())
+	d.ProvisioningSpec.DiskSelector.Match, err = parseDiskMatch(matchOfNode(n))
 	p.documents, p.unattended = append(p.documents, d), d
 	return err
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
@@ -83,7 +82,7 @@ func (s Source) parsePatch(n inventory.Node, r inventory.Reference, l Location, 
 	}
 	p.relative = s.fromInventory(r, l)
 	p.Protected = p.Protected || filepath.IsAbs(r.Written) // a file of this host is in no repository
-	loaded, err := configpatcher.LoadPatch(p.Data)
+	loaded, err := loadPatch(p.Data)
 	if err != nil {
 		if c := p.invisible(); c != nil {
 			o := Origin{p, Entry{Line: c.Line, Node: &yaml.Node{Column: c.Column}}}
@@ -97,13 +96,6 @@ func (s Source) parsePatch(n inventory.Node, r inventory.Reference, l Location, 
 	return next, err
 }
 
-// isEmpty reports whether a text has only comments and documents without content.
-func isEmpty(data []byte) bool {
-	return !slices.ContainsFunc(slices.Collect(input.Documents(data)), func(d input.Document) bool {
-		return d.Err != nil || d.Root.Kind == yaml.ScalarNode || len(d.Root.Content) > 0
-	})
-}
-
 // patch applies patches to the known kinds of documents. Documents of a newer Talos do not change.
 func (c Config) patch(n inventory.Node, patches []patch) (Config, error) {
 	inputs := append(make([][]byte, 0, 2+2*len(patches)), []byte(n.ID()), []byte(c.Digest())) // an error is about one node
@@ -114,19 +106,10 @@ func (c Config) patch(n inventory.Node, patches []patch) (Config, error) {
 }
 
 func (c Config) applyPatches(n inventory.Node, patches []patch) (Config, error) {
-	documents, err := DocumentsOf(c.Data())
+	patched, foreign, err := c.openFor(patches[0])
 	if err != nil {
 		return Config{}, err
 	}
-	var known, foreign []Document
-	for _, d := range documents {
-		if IsKnown(d.Kind) {
-			known = append(known, d)
-		} else {
-			foreign = append(foreign, d)
-		}
-	}
-	patched := configpatcher.WithBytes(join(known))
 	for _, p := range patches {
 		if patched, err = p.applyKeepingDisk(n, patched); err != nil {
 			return Config{}, err

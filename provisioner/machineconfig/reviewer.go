@@ -74,7 +74,7 @@ func digestOf(data []byte, err error) digest {
 // talosconfig, and between the configs of a cluster. It also reports patches that no node reads, and values that no node gets.
 func (r *Reviewer) Check(s Source, nodes []inventory.Node) inventory.Findings {
 	all := make([]reviewed, len(nodes))
-	look := &look{Reviewer: r, folder: s.Inventory, files: map[string]digest{}}
+	look := &look{Reviewer: r, folder: s.Inventory, registry: s.Registry, files: map[string]digest{}}
 	var done atomic.Int64
 	defer r.tell(&done, len(nodes))()
 	var workers sync.WaitGroup
@@ -144,7 +144,7 @@ func (r *Reviewer) tell(done *atomic.Int64, nodes int) (stop func()) {
 // look is one check of all nodes.
 type look struct {
 	*Reviewer
-	folder string
+	folder, registry string
 	// endless are templates that did not end for one node, with their errors. They are not tried
 	// for the other nodes.
 	endless sync.Map
@@ -219,7 +219,7 @@ func (l *look) at(n inventory.Node) reviewed {
 	}
 	l.rendered.Add(1)
 	read := &trace{look: l, files: map[string]digest{}, lists: map[listing]digest{}}
-	s := Source{Inventory: l.folder, trace: read, noExec: l.NoExec}
+	s := Source{Inventory: l.folder, Registry: l.registry, trace: read, noExec: l.NoExec}
 	if l.WithoutSecrets {
 		s.leftOut = &leftOut{only: secret.ErrUnavailable}
 	} else if l.InstallsOnly && !n.Install {

@@ -46,7 +46,7 @@ func (s Source) Render(n inventory.Node) (c Config, ok bool, err error) {
 	}
 	own := c.Check(n)
 	ofVersions := slices.DeleteFunc(slices.Clone(own), func(f inventory.Finding) bool { return f.Rule != inventory.RuleConfigKube })
-	for _, f := range append(c.verdict(n, parts, own), ofVersions...) {
+	for _, f := range append(c.refusals(n, parts, own), ofVersions...) {
 		if f.Severity == inventory.Error {
 			return Config{}, false, &Problem{Node: n.ID(), Finding: f, cause: errors.New(f.Message)}
 		}

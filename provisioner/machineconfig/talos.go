@@ -10,11 +10,13 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/validation"
 
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -47,13 +49,39 @@ type Part struct {
 
 // verdict reports why a config must not be sent, and what to warn of. An unfilled reference comes
 // alone, because Talos' words about its text would lead elsewhere.
-func (c Config) verdict(n inventory.Node, parts []Part, told inventory.Findings) (findings inventory.Findings) {
+func (c Config) verdict(n inventory.Node, parts []Part, told inventory.Findings) inventory.Findings {
+	return c.verdictWith(n, parts, func() (inventory.Findings, []string) { return c.byTalos(n, parts, told) })
+}
+
+// refusals has the errors of verdict, and may lack its warnings. It does not ask Talos about a config that it has just accepted.
+func (c Config) refusals(n inventory.Node, parts []Part, told inventory.Findings) inventory.Findings {
+	return c.verdictWith(n, parts, func() (inventory.Findings, []string) {
+		isAccepted, _ := acceptances.Get(c.validationOf(n), func() (bool, error) {
+			_, errs, _ := c.askTalos(n)
+			return len(errs) == 0, nil
+		})
+		if isAccepted {
+			return nil, nil
+		}
+		return c.byTalos(n, parts, told)
+	})
+}
+
+// acceptances spares a plan the second validation of each config, after that of the Reviewer.
+var acceptances = memo.Table[bool]{Keep: 5 * time.Minute, Size: memo.PerNode}
+
+// validationOf identifies all that askTalos depends on.
+func (c Config) validationOf(n inventory.Node) memo.Key {
+	return memo.KeyOf(c.Digest(), n.TalosVersion, strconv.FormatBool(Installable(n)))
+}
+
+func (c Config) verdictWith(n inventory.Node, parts []Part, byTalos func() (inventory.Findings, []string)) (findings inventory.Findings) {
 	defer func() { findings = c.Of().Recipe.hideSecretData(findings...) }()
 	unfilled := c.unfilled(n, parts)
 	if unfilled.HasErrors() {
 		return unfilled
 	}
-	found, rewritten := c.byTalos(n, parts, told)
+	found, rewritten := byTalos()
 	if len(rewritten) > 0 { // the other findings about such a patch end with its replacement
 		return slices.Concat(unfilled, found)
 	}
@@ -66,6 +94,7 @@ func (c Config) verdict(n inventory.Node, parts []Part, told inventory.Findings)
 // reported are not repeated.
 func (c Config) byTalos(n inventory.Node, parts []Part, told inventory.Findings) (_ inventory.Findings, rewritten []string) {
 	provider, errs, warnings := c.askTalos(n)
+	_, _ = acceptances.Get(c.validationOf(n), func() (bool, error) { return len(errs) == 0, nil })
 	if len(errs)+len(warnings) == 0 {
 		return nil, nil
 	}

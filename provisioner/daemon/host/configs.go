@@ -10,6 +10,11 @@ import (
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
+// configs is the same for all work on a generation, which then shares what it has rendered.
+func (h *Host) configs(g source.Generation) machineconfig.Source {
+	return machineconfig.Source{Inventory: g.Folder, Registry: h.opts.Upgrades.Config.Registry}
+}
+
 // checkoutConfigs are the machine configs of a commit.
 type checkoutConfigs struct {
 	machineconfig.Source

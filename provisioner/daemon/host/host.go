@@ -100,7 +100,7 @@ func New(o Options) *Host { return &Host{opts: o} }
 
 // Inventory describes a generation to the controller.
 func (h *Host) Inventory(g source.Generation) install.Inventory {
-	configs := machineconfig.Source{Inventory: g.Folder, Registry: h.opts.Upgrades.Config.Registry}
+	configs := h.configs(g)
 	return install.Inventory{
 		Nodes: g.Tree.Nodes, Folder: g.Folder, Configs: useRepositoryPaths(configs, g),
 		Access: adminsOf(machineconfig.NewAccesses(configs)), Guards: h.guards(g), Pods: h.pods(g),

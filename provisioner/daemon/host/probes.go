@@ -13,7 +13,7 @@ import (
 
 // ProbeSources returns what the daemon's probes reach the machines of a generation with.
 func (h *Host) ProbeSources(g source.Generation) probe.Sources {
-	accesses := machineconfig.NewAccesses(machineconfig.Source{Inventory: g.Folder})
+	accesses := machineconfig.NewAccesses(h.configs(g))
 	return probe.Sources{
 		Talos: func(n inventory.Node, timeout time.Duration) (probe.Talos, error) {
 			access, err := accesses.Of(n)

@@ -63,7 +63,7 @@ func (*Host) Fingerprint(g source.Generation, n inventory.Node) (string, error) 
 
 // AskedValues returns those values of a config change that the machine config of a node still has.
 func (h *Host) AskedValues(g source.Generation, n inventory.Node, values []string) ([]string, error) {
-	config, _, err := machineconfig.Source{Inventory: g.Folder, Registry: h.opts.Upgrades.Config.Registry}.Read(n)
+	config, _, err := h.configs(g).Read(n)
 	return compare.AsksFor(config, values), err
 }
 
@@ -87,7 +87,7 @@ func (h *Host) clusterOptions(r api.UpgradeRequest, g source.Generation, c *inst
 	return cluster.Options{
 		Config: u.Config, Backup: u.Backup, Factory: u.Factory, FactoryClient: u.FactoryClient, Releases: u.Releases, Kubeconfig: u.Kubeconfig, Holder: u.Holder,
 		SettingsFile: u.SettingsFile, Request: r, MinRebootInterval: h.opts.Budgets.MinRebootInterval, Inventory: g.Folder, Tree: g.Tree, State: h.opts.Store,
-		Access: machineconfig.NewAccesses(machineconfig.Source{Inventory: g.Folder}).Of, Dial: h.Client, Leases: h.leases(), Controller: c,
+		Access: machineconfig.NewAccesses(h.configs(g)).Of, Dial: h.Client, Leases: h.leases(), Controller: c,
 		Pull:    func(ctx context.Context, nodes []inventory.Node) error { return h.pull(ctx, Images(nodes)) },
 		Publish: publish, Log: h.opts.Log.With("cluster", r.Cluster),
 	}

@@ -43,7 +43,7 @@ type Node struct {
 var Unstored = Key{Path: "(the config for the next boot)", Change: "changed"}
 
 // known spares a rollout from comparing all nodes again before each one.
-var known = memo.Table[Node]{Keep: 5 * time.Minute, Size: 1024}
+var known = memo.Table[Node]{Keep: 5 * time.Minute, Size: memo.PerNode}
 
 // OfNode reads the configs of a node at a host, and compares them with the wanted one.
 func OfNode(ctx context.Context, r Reader, host string, n inventory.Node, wanted machineconfig.Config) (Node, error) {

@@ -47,7 +47,7 @@ func configDiff(ctx context.Context, a *session.App) error {
 	}
 	var r *health.Cluster
 	a.Meanwhile(func() string { return "generating the machine configs" }, func() {
-		r, err = session.Configured(health.Open(a.Flags.Cluster, s.Selected, machineconfig.Source{Inventory: s.Config.Inventory}))
+		r, err = session.Configured(health.Open(a.Flags.Cluster, s.Selected, session.ConfigsOf(&s.Config)))
 	})
 	if err != nil {
 		return err
@@ -168,7 +168,7 @@ func configRender(ctx context.Context, a *session.App, out string) error {
 
 // render returns the config of a node. If that depends on the card that has booted, it asks the state.
 func render(ctx context.Context, s *session.Session, n inventory.Node) (machineconfig.Config, error) {
-	config, ok, err := machineconfig.Source{Inventory: s.Config.Inventory, Registry: s.Config.Upgrade.Registry}.Render(n)
+	config, ok, err := session.ConfigsOf(&s.Config).Render(n)
 	switch {
 	case err != nil:
 		return session.Configured(config, err)

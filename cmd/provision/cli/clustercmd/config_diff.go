@@ -178,7 +178,7 @@ func diffsForComment(ctx context.Context, s *session.Session, d session.Daemon, 
 	if !s.PrintsMarkdown() || !d.Own() || !slices.ContainsFunc(p.Rollouts, configures) {
 		return nil
 	}
-	r, err := health.Open(p.Cluster, s.Selected, machineconfig.Source{Inventory: s.Config.Inventory, Registry: s.Config.Upgrade.Registry})
+	r, err := health.Open(p.Cluster, s.Selected, session.ConfigsOf(&s.Config))
 	if err == nil {
 		if known, err := d.Machines(ctx); err == nil { // otherwise, a removed node is only not compared
 			r.SetMachines(known)

@@ -74,7 +74,7 @@ func (f *followed) readAllowlist() (settings.Git, allowlist.Remedy) {
 func inventoryCheck(c *settings.File, allowlist func() (settings.Git, allowlist.Remedy), log *slog.Logger) func(string, []inventory.Node) inventory.Findings {
 	configs := &machineconfig.Reviewer{Log: log, InstallsOnly: !c.Serve.AutoConfigure}
 	checkConfigs := func(folder string, nodes []inventory.Node) inventory.Findings {
-		return configs.Check(machineconfig.Source{Inventory: folder}, nodes)
+		return configs.Check(machineconfig.Source{Inventory: folder, Registry: c.Upgrade.Registry}, nodes)
 	}
 	checkDrivers := func(_ string, nodes []inventory.Node) inventory.Findings { return c.PowerDrivers.CheckNodes(nodes) }
 	return func(folder string, nodes []inventory.Node) inventory.Findings {

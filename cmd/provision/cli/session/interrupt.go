@@ -51,6 +51,11 @@ func ReadInventory(a *App, c settings.File) (*inventory.Tree, inventory.Findings
 	return r.tree, r.findings, err
 }
 
+// ConfigsOf returns the source that a job has for the machine configs. With another registry, each would be rendered again.
+func ConfigsOf(c *settings.File) machineconfig.Source {
+	return machineconfig.Source{Inventory: c.Inventory, Registry: c.Upgrade.Registry}
+}
+
 // CheckMachineConfigs reads the machine configs of nodes, and returns what is wrong in them.
 func CheckMachineConfigs(a *App, c settings.File, nodes []inventory.Node) (inventory.Findings, error) {
 	log, err := a.Logger()
@@ -59,6 +64,6 @@ func CheckMachineConfigs(a *App, c settings.File, nodes []inventory.Node) (inven
 	}
 	return Heard(a, func() inventory.Findings {
 		reviewer := machineconfig.Reviewer{Log: log, WithoutSecrets: a.Flags.Validates || a.Flags.Compares, NoExec: a.Flags.NoExec}
-		return reviewer.Check(machineconfig.Source{Inventory: c.Inventory}, nodes)
+		return reviewer.Check(ConfigsOf(&c), nodes)
 	})
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/internal/system"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/status/health"
 )
 
@@ -135,7 +134,7 @@ func (a *App) openCluster(ctx context.Context, narrow func([]inventory.Node) []i
 	if err != nil {
 		return nil, err
 	}
-	r, err := health.Open(a.Flags.Cluster, narrow(nodes), machineconfig.Source{Inventory: c.Inventory})
+	r, err := health.Open(a.Flags.Cluster, narrow(nodes), ConfigsOf(&c))
 	if err != nil {
 		return nil, err // like every error without a status, it ends the command as one of configuration
 	}
