@@ -26,6 +26,9 @@ type Comparison struct {
 	Unmanaged []UnmanagedMember `json:"unmanaged,omitempty"`
 }
 
+// NodeSelection has the values of --node, --selector and --exclude. The zero value selects all nodes of a cluster.
+type NodeSelection struct{ Nodes, Selector, Exclude string }
+
 // UnmanagedMember is a Node or an etcd member that has no file in the inventory. It is never removed automatically.
 type UnmanagedMember struct {
 	Name string `json:"name"`

@@ -75,8 +75,9 @@ type Controller interface {
 	ClusterHealths(ctx context.Context, cluster string) ([]ClusterHealth, error)
 	// Comparisons returns the last comparison of each cluster with the inventory.
 	Comparisons(ctx context.Context) ([]Comparison, error)
-	// Compare compares the nodes of a cluster with the inventory now. It changes nothing.
-	Compare(ctx context.Context, cluster string) (Comparison, error)
+	// Compare compares the selected nodes of a cluster with the inventory now. It changes nothing. An upgrade that one of them
+	// needs is shown with all of its nodes, because each of those may block it.
+	Compare(ctx context.Context, cluster string, selection NodeSelection) (Comparison, error)
 	// PlanCommit returns what a commit that is not in use would change in a cluster. It stores nothing.
 	PlanCommit(ctx context.Context, cluster, commit string) (CommitPlan, error)
 	// PendingKeys returns the state's record of the config keys that may be pending.

@@ -20,11 +20,13 @@ import (
 
 // difference returns the plan that shows whether a request has work to do.
 func (rc *reconciler) difference(ctx context.Context, g source.Generation, r api.UpgradeRequest) (rollout.Plan, error) {
-	return rc.differenceThen(ctx, g, r, func(context.Context, Upgrade) {})
+	return rc.differenceThen(ctx, g, r, nil, func(context.Context, Upgrade) {})
 }
 
-// differenceThen is difference, and calls then if the plan has running nodes.
-func (rc *reconciler) differenceThen(ctx context.Context, g source.Generation, r api.UpgradeRequest, then func(context.Context, Upgrade)) (rollout.Plan, error) {
+// differenceThen is difference for some nodes, and calls then if the plan has running nodes.
+func (rc *reconciler) differenceThen(
+	ctx context.Context, g source.Generation, r api.UpgradeRequest, only selection, then func(context.Context, Upgrade),
+) (rollout.Plan, error) {
 	l, err := rc.leadership.leader()
 	if err != nil {
 		return rollout.Plan{}, err
@@ -35,6 +37,9 @@ func (rc *reconciler) differenceThen(ctx context.Context, g source.Generation, r
 	if err != nil {
 		return rollout.Plan{}, err
 	}
+	if only != nil {
+		u.CompareOnly(only)
+	}
 	plan, err := u.Compare(ctx)
 	if len(plan.Nodes) > 0 {
 		then(ctx, u)
@@ -43,7 +48,7 @@ func (rc *reconciler) differenceThen(ctx context.Context, g source.Generation, r
 }
 
 // Compare implements api.Controller.
-func (d *Daemon) Compare(ctx context.Context, name string) (api.Comparison, error) {
+func (d *Daemon) Compare(ctx context.Context, name string, selected api.NodeSelection) (api.Comparison, error) {
 	if _, err := d.leadership.leader(); err != nil {
 		return api.Comparison{}, err
 	}
@@ -51,7 +56,11 @@ func (d *Daemon) Compare(ctx context.Context, name string) (api.Comparison, erro
 	if !slices.ContainsFunc(g.Tree.Nodes, func(n inventory.Node) bool { return n.Cluster == name }) {
 		return api.Comparison{}, api.NotFound("the inventory has no cluster %s", name)
 	}
-	c, _ := d.reconciler.differences(ctx, g, name)
+	only, err := newSelection(g, name, selected)
+	if err != nil {
+		return api.Comparison{}, err
+	}
+	c, _ := d.reconciler.differences(ctx, g, name, only)
 	return c, ctx.Err()
 }
 
@@ -64,7 +73,7 @@ type candidate struct {
 
 // differences makes the plans that people are shown, and from which the daemon chooses its next rollout.
 // All are of one generation, because a commit between two of them could change which one goes first.
-func (rc *reconciler) differences(ctx context.Context, g source.Generation, name string) (api.Comparison, []candidate) {
+func (rc *reconciler) differences(ctx context.Context, g source.Generation, name string, only selection) (api.Comparison, []candidate) {
 	defer g.Pin()()
 	ctx, end := memo.Share(ctx)
 	defer end()
@@ -82,28 +91,32 @@ func (rc *reconciler) differences(ctx context.Context, g source.Generation, name
 		})
 	}
 	for _, r := range requests {
-		plan, err := rc.differenceThen(ctx, g, r, findUnmanaged)
+		plan, err := rc.differenceThen(ctx, g, r, only, findUnmanaged)
 		candidates = append(candidates, candidate{r, plan, err})
 	}
 	candidates = installKeysFirst(rc.allowRevert(ctx, g, name, candidates))
 	changes := make([]stopped, 0, len(candidates))
 	for _, one := range candidates {
-		plan, err := one.plan, one.err
+		plan, err := only.narrow(one.plan), one.err
 		c.Nodes, c.Pending = max(c.Nodes, len(plan.Nodes)), append(c.Pending, pendingNodes(plan)...)
 		unknown := cluster.Uncompared(plan)
 		switch {
 		case err != nil:
 			unknown = []string{err.Error()}
 		case len(plan.Differing()) > 0:
-			r := cluster.Summary(plan)
+			r := cluster.Summary(one.plan)
 			r.Selection, r.Automatic = one.request.Nodes, !rc.own && settings.starts(r)
-			c.Rollouts, changes = append(c.Rollouts, r), append(changes, stoppedPlan(plan))
+			c.Rollouts, changes = append(c.Rollouts, r), append(changes, stoppedPlan(one.plan))
 		}
 		c.Unknown = append(c.Unknown, slices.DeleteFunc(unknown, func(u string) bool { return slices.Contains(c.Unknown, u) })...)
 	}
-	c.Running = runningNodes(candidates)
-	if ctx.Err() == nil {
+	c.Running = slices.DeleteFunc(runningNodes(candidates), func(n api.RunningNode) bool { return !only.has(n.Node) })
+	switch {
+	case ctx.Err() != nil:
+	case only == nil:
 		rc.comparisons.keepComparison(c, changes, g)
+	case rc.own: // it has no other one for the condition
+		rc.comparisons.keepComparison(markAsPartial(c), changes, g)
 	}
 	return c, candidates
 }

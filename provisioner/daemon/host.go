@@ -92,6 +92,8 @@ type Upgrade interface {
 
 	// Compare shows what differs, at less cost than Plan.
 	Compare(ctx context.Context) (rollout.Plan, error)
+	// CompareOnly makes Compare leave out the configs of all nodes but these.
+	CompareOnly(names map[string]bool)
 	// Unmanaged returns the members of the cluster that have no file. It must be called after Compare.
 	Unmanaged(ctx context.Context) ([]api.UnmanagedMember, error)
 

@@ -131,7 +131,7 @@ func (rc *reconciler) compare(ctx context.Context, name string) error {
 		err = rc.rollouts.endWithdrawn(ctx, g, name)
 		rc.comparisons.keepCleanupError(name, err)
 	}
-	compared, candidates := rc.differences(ctx, g, name)
+	compared, candidates := rc.differences(ctx, g, name, nil)
 	rc.queue.retryIfCleared(compared)
 	if err != nil || !settings.AutoUpgrade && !settings.AutoConfigure && !settings.AutoDefrag {
 		return err

@@ -109,6 +109,8 @@ func (u *upgradeOf) RunID() string { return "U1" }
 // Compare is Plan. A fake that replaces Plan must replace Compare too.
 func (u *upgradeOf) Compare(ctx context.Context) (rollout.Plan, error) { return u.Plan(ctx) }
 
+func (*upgradeOf) CompareOnly(map[string]bool) {}
+
 func (*upgradeOf) Follow(func() source.Generation, bool)                    {}
 func (*upgradeOf) KeepApproval()                                            {}
 func (*upgradeOf) EndRemovalHooks(context.Context) error                    { return nil }

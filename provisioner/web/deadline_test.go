@@ -16,7 +16,7 @@ type slowComparer struct {
 	wait time.Duration
 }
 
-func (s slowComparer) Compare(ctx context.Context, cluster string) (api.Comparison, error) {
+func (s slowComparer) Compare(ctx context.Context, cluster string, _ api.NodeSelection) (api.Comparison, error) {
 	select {
 	case <-ctx.Done():
 		return api.Comparison{}, ctx.Err()
@@ -29,7 +29,7 @@ func TestASlowCallWithoutABodyOutlastsTheRequestTimeout(t *testing.T) {
 	t.Parallel()
 	const limit = 50 * time.Millisecond
 	r := serve(t, slowComparer{newFake(), 6 * limit}, web.Options{Socket: socket(t), RequestTimeout: limit})
-	got, err := clientOf(t, client.Endpoint{Socket: r.opts.Socket}).Compare(t.Context(), "prod")
+	got, err := clientOf(t, client.Endpoint{Socket: r.opts.Socket}).Compare(t.Context(), "prod", api.NodeSelection{})
 	if err != nil || got.Nodes != 5 {
 		t.Errorf("the comparison has %d nodes and ends with %v; want 5 nodes", got.Nodes, err)
 	}

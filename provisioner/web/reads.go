@@ -130,7 +130,10 @@ func (s *Server) planCommit(c *call) (api.CommitPlan, error) {
 }
 
 func (s *Server) compare(c *call) (api.Comparison, error) {
-	comparison, err := s.control.Compare(c.Context(), c.PathValue("cluster"))
+	query := c.URL.Query()
+	selection := api.NodeSelection{Nodes: query.Get("nodes"), Selector: query.Get("selector"), Exclude: query.Get("exclude")}
+
+	comparison, err := s.control.Compare(c.Context(), c.PathValue("cluster"), selection)
 	comparison.Rollouts = orEmpty(comparison.Rollouts)
 	return comparison, err
 }

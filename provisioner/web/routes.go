@@ -196,6 +196,11 @@ func upgradeRoutes() []route {
 	}, {
 		method: "POST", path: api.Prefix + "/comparisons/{cluster}", role: roleAdmin, handler: returns((*Server).compare), slow: true,
 		id: "compare", summary: "Compare what the nodes of a cluster run with the inventory. This changes nothing.", result: "The differences.",
+		query: []parameter{
+			queryParameter("nodes", "string", "Only the nodes of this host list. The result of a selection does not become the last comparison."),
+			queryParameter("selector", "string", "Only the nodes whose labels match this expression."),
+			queryParameter("exclude", "string", "Not the nodes of this host list."),
+		},
 	}, {
 		// The role is read, because everybody who can push a branch can read the token of a merge request's pipeline.
 		method: "GET", path: api.Prefix + "/clusters/{cluster}/commit-plan", role: roleRead, handler: returns((*Server).planCommit), slow: true,

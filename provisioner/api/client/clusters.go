@@ -22,8 +22,10 @@ func (c *Client) PlanCommit(ctx context.Context, cluster, commit string) (plan a
 }
 
 // Compare calls api.Controller.Compare.
-func (c *Client) Compare(ctx context.Context, cluster string) (api.Comparison, error) {
-	return post[api.Comparison](ctx, c, planTimeout, "/comparisons/"+url.PathEscape(cluster), nil)
+func (c *Client) Compare(ctx context.Context, cluster string, selection api.NodeSelection) (api.Comparison, error) {
+	query := url.Values{"nodes": {selection.Nodes}, "selector": {selection.Selector}, "exclude": {selection.Exclude}}
+
+	return post[api.Comparison](ctx, c, planTimeout, "/comparisons/"+url.PathEscape(cluster)+"?"+query.Encode(), nil)
 }
 
 // Comparisons returns the daemon's last comparison of each cluster.

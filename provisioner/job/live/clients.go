@@ -16,7 +16,6 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/safety/power"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -34,7 +33,7 @@ func (c *Cluster) networkClients() Clients {
 		Observer: func() *observation.Observer {
 			return &observation.Observer{
 				Probe: talos.Prober{Timeout: min(c.CallTimeout, probeTimeout)}.Probe,
-				Admin: observation.Admins(c.Access, c.CallTimeout), Config: observation.Configs(machineconfig.Source{Inventory: c.Inventory}),
+				Admin: observation.Admins(c.Access, c.CallTimeout), Config: observation.Configs(c.configs()),
 			}
 		},
 	}

@@ -29,6 +29,8 @@ type Options struct {
 	// Inventory is the folder that Tree was read from.
 	Inventory string
 	Tree      *inventory.Tree
+	// InstallerRegistry is upgrade.registry. With it, a config that the job has rendered is not rendered again.
+	InstallerRegistry string
 	// StandIns are members without a file. They are added to Tree, also after a Reload, and replace the node with their File.
 	StandIns []inventory.Node
 	State    *store.Store
@@ -66,6 +68,8 @@ type Cluster struct {
 	observed map[string]*observation.Machine
 	// moved has the addresses that a config change has given to nodes, by node name.
 	moved map[string]string
+	// positions says where in the tree MemberAt has last found each address.
+	positions map[string]int
 }
 
 // New contacts nothing.

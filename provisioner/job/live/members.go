@@ -106,12 +106,62 @@ func (c *Cluster) Members() []inventory.Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, n := range nodes {
-		if m := c.observed[n.ID()]; m != nil && m.Node.IP == n.IP {
-			n.IP = m.Address()
-		}
-		nodes[i].IP = cmp.Or(c.moved[n.Name], n.IP)
+		nodes[i].IP = c.addressOf(n)
 	}
 	return nodes
+}
+
+// addressOf needs the lock.
+func (c *Cluster) addressOf(n inventory.Node) string {
+	if m := c.observed[n.ID()]; m != nil && m.Node.IP == n.IP {
+		n.IP = m.Address()
+	}
+	return cmp.Or(c.moved[n.Name], n.IP)
+}
+
+// Member returns the one of Members with a name.
+func (c *Cluster) Member(name string) (inventory.Node, bool) {
+	n, err := c.Node(name)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	n.IP = c.addressOf(n)
+
+	return n, err == nil
+}
+
+// MemberAt returns the one of Members with an address. Each call of Talos needs it, so it only searches after a change.
+func (c *Cluster) MemberAt(host string) (inventory.Node, bool) {
+	nodes := c.LoadedTree().Nodes
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	i, found := c.positions[host]
+	if !found || i >= len(nodes) || nodes[i].Cluster != c.Name || c.addressOf(nodes[i]) != host {
+		c.indexAddresses(nodes)
+		i, found = c.positions[host]
+	}
+	if !found {
+		return inventory.Node{}, false
+	}
+
+	n := nodes[i]
+	n.IP = host
+
+	return n, true
+}
+
+// indexAddresses gives an address that two members have to the first.
+func (c *Cluster) indexAddresses(nodes []inventory.Node) {
+	c.positions = map[string]int{}
+
+	for i, n := range slices.Backward(nodes) {
+		if n.Cluster == c.Name {
+			c.positions[c.addressOf(n)] = i
+		}
+	}
 }
 
 // FindMember returns the first of Members that matches.
@@ -131,11 +181,15 @@ func (c *Cluster) MoveMember(name, host string) {
 	c.moved[name] = host
 }
 
+func (c *Cluster) configs() machineconfig.Source {
+	return machineconfig.Source{Inventory: c.Inventory, Registry: c.InstallerRegistry}
+}
+
 // LikelyControlPlanes returns the members that may be control planes, by their machine configs. Nodes without a readable
 // config come after these, and last those that were silent, because each costs a timeout.
 func (c *Cluster) LikelyControlPlanes() []inventory.Node {
 	var sure, unknown, silent []inventory.Node
-	configs := machineconfig.Source{Inventory: c.Inventory}
+	configs := c.configs()
 	for _, n := range c.Members() {
 		m := c.Machine(n)
 		switch isControlPlane, isKnown := configs.IsControlPlane(n); {

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/memo"
-	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/rollout"
@@ -93,7 +92,7 @@ func NewRemoval(ctx context.Context, o cluster.Options, request api.RemovalReque
 		return nil, api.Invalid(errors.New("--accept-dhcp only applies to --to-maintenance, without which whole disks are wiped"), "add --to-maintenance")
 	}
 	var known bool
-	if r.node, known = r.live.FindMember(func(n inventory.Node) bool { return n.Name == request.Node }); !known {
+	if r.node, known = r.live.Member(request.Node); !known {
 		if err := r.useStandIn(ctx); err != nil {
 			return nil, err
 		}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/advice"
-	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/api"
 	"github.com/talos-provision/provision/provisioner/cluster/observation"
 	"github.com/talos-provision/provision/provisioner/job/diskwipe"
@@ -55,7 +54,7 @@ func NewWipe(ctx context.Context, o cluster.Options, r api.WipeRequest) (*Wipe, 
 		nodeJob: nodeJob{id: lifecycle.NewRunID(time.Now()), live: u.Live, u: u, again: api.WipeCommand(r), state: lifecycle.Upgrading},
 	}
 	var known bool
-	if w.node, known = u.Live.FindMember(func(n inventory.Node) bool { return n.Name == r.Node }); !known {
+	if w.node, known = u.Live.Member(r.Node); !known {
 		return nil, api.Invalid(fmt.Errorf("the inventory has no node %s in %s", r.Node, r.Cluster), "")
 	}
 	for _, n := range u.Live.Nodes() {

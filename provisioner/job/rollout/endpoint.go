@@ -22,7 +22,7 @@ func (r *Runner) findVIP(ctx context.Context, s Survey) {
 
 // checkEndpoint says when the change of a node takes the Kubernetes API away.
 func checkEndpoint(p planner, m Machine, _ *PlanNode) []finding.Finding {
-	alone := slices.Equal(p.controlPlanes(), []string{m.Name})
+	alone := m.Running.Role == ControlPlane && slices.Equal(p.controlPlanes(), []string{m.Name})
 	switch {
 	case alone && m.Drift.RestartsAPI:
 		return []finding.Finding{finding.Find(finding.CodeAPIRestarts, m.Name, "it is the only control plane: the Kubernetes API is unavailable while its API server restarts, and for some minutes if the new config crashes it")}

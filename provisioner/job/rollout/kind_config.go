@@ -103,7 +103,10 @@ func checkDrift(p planner, m Machine, n *PlanNode) []finding.Finding {
 	if n.TargetSchematic = m.Running.Schematic; m.Drift.Reboot {
 		n.Stops = append(n.Stops, n.Version)
 	}
-	if i := slices.IndexFunc(p.Machines, func(o Machine) bool { return m.Drift.NewHost != "" && o.Host == m.Drift.NewHost }); i >= 0 {
+	if m.Drift.NewHost == "" {
+		return m.Drift.Findings
+	}
+	if i := slices.IndexFunc(p.Machines, func(o Machine) bool { return o.Host == m.Drift.NewHost }); i >= 0 {
 		return append(slices.Clone(m.Drift.Findings),
 			finding.Find(finding.CodeAddressTaken, m.Name, "its new address %s belongs to %s", m.Drift.NewHost, p.Machines[i].Name))
 	}

@@ -286,6 +286,8 @@ func (j *job) Plan(ctx context.Context) (rollout.Plan, error) {
 
 func (j *job) Compare(ctx context.Context) (rollout.Plan, error) { return j.Plan(ctx) }
 
+func (*job) CompareOnly(map[string]bool) {}
+
 func (*job) Unmanaged(context.Context) ([]api.UnmanagedMember, error) { return nil, nil }
 
 func (j *job) Run(ctx context.Context, plan rollout.Plan) (rollout.Result, error) {

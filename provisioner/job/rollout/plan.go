@@ -184,11 +184,21 @@ func (p Plan) with(action Action) []PlanNode {
 }
 
 func (p Plan) node(name string) (PlanNode, bool) {
-	i := slices.IndexFunc(p.Nodes, func(n PlanNode) bool { return n.Node == name })
+	i := p.indexOf(name)
 	if i < 0 {
 		return PlanNode{}, false
 	}
 	return p.Nodes[i], true
+}
+
+// indexOf copies no node, unlike slices.IndexFunc. Each has kilobytes, and a plan looks for all of them.
+func (p Plan) indexOf(name string) int {
+	for i := range p.Nodes {
+		if p.Nodes[i].Node == name {
+			return i
+		}
+	}
+	return -1
 }
 
 // planner makes a plan from a survey, without any input or output.
@@ -378,7 +388,7 @@ func (p *Plan) SetBatches(batches [][]string) {
 	for b, batch := range batches {
 		for _, name := range batch {
 			position++
-			i := slices.IndexFunc(p.Nodes, func(n PlanNode) bool { return n.Node == name })
+			i := p.indexOf(name)
 			p.Nodes[i].Position, p.Nodes[i].Batch = position, b+1
 		}
 	}

@@ -47,7 +47,7 @@ type Controller interface {
 	Conditions(ctx context.Context, cluster string) ([]api.Condition, error)
 	ClusterHealths(ctx context.Context, cluster string) ([]api.ClusterHealth, error)
 	Comparisons(ctx context.Context) ([]api.Comparison, error)
-	Compare(ctx context.Context, cluster string) (api.Comparison, error)
+	Compare(ctx context.Context, cluster string, selection api.NodeSelection) (api.Comparison, error)
 	BackupStatuses(ctx context.Context) ([]api.BackupStatus, error)
 
 	Jobs(ctx context.Context, cluster string) ([]api.Job, error)

@@ -89,7 +89,7 @@ func (s *site) resumePage(r *http.Request, v Viewer) (page, error) {
 	if err != nil {
 		return page{}, err
 	}
-	compared, err := s.opts.Control.Compare(r.Context(), name)
+	compared, err := s.opts.Control.Compare(r.Context(), name, api.NodeSelection{})
 	for _, next := range compared.Rollouts {
 		isContinued := plan.Rollout != nil && plan.Rollouts[0].Kind == next.Kind
 		if next.Automatic && !isContinued {

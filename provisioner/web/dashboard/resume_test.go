@@ -25,7 +25,7 @@ func (c *stoppedControl) FetchInventory(context.Context) (api.InventoryInfo, err
 	return c.inventory, nil
 }
 
-func (*stoppedControl) Compare(context.Context, string) (api.Comparison, error) {
+func (*stoppedControl) Compare(context.Context, string, api.NodeSelection) (api.Comparison, error) {
 	return api.Comparison{}, nil
 }
 

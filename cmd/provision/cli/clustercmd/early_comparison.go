@@ -19,16 +19,16 @@ type earlyComparison struct {
 	err        error
 }
 
-func startComparison(ctx context.Context, d session.DaemonAPI, cluster string) *earlyComparison {
+func startComparison(ctx context.Context, d session.DaemonAPI, cluster string, selection api.NodeSelection) *earlyComparison {
 	ctx, cancel := context.WithCancel(ctx)
 	e := &earlyComparison{DaemonAPI: d, cancel: cancel}
-	e.running.Go(func() { e.comparison, e.err = d.Compare(ctx, cluster) })
+	e.running.Go(func() { e.comparison, e.err = d.Compare(ctx, cluster, selection) })
 	e.running.Go(func() { _, _ = d.Diagnose(ctx, cluster) }) // without a new probe, the last one must do
 	return e
 }
 
 // Compare returns the result of the request that has already begun.
-func (e *earlyComparison) Compare(context.Context, string) (api.Comparison, error) {
+func (e *earlyComparison) Compare(context.Context, string, api.NodeSelection) (api.Comparison, error) {
 	e.running.Wait()
 	return e.comparison, e.err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -55,7 +54,9 @@ func comparePlan(ctx context.Context, s *session.Session, d session.Daemon, p ap
 		return whole, nil
 	}
 	var c api.Comparison
-	s.Meanwhile(func() string { return "comparing the running nodes with the inventory" }, func() { c, err = d.Compare(ctx, p.Cluster) })
+	s.Meanwhile(func() string { return "comparing the running nodes with the inventory" }, func() {
+		c, err = d.Compare(ctx, p.Cluster, s.Selection())
+	})
 	if err != nil {
 		c.Unknown = []string{err.Error()}
 	}
@@ -63,15 +64,7 @@ func comparePlan(ctx context.Context, s *session.Session, d session.Daemon, p ap
 	if !s.Picks() && !s.CloneIsStale.Load() { // no selection can name them, and a pull may bring their files
 		whole.Unmanaged = c.Unmanaged
 	}
-	selected := func(name string) bool {
-		return slices.ContainsFunc(p.Nodes, func(n api.PlanNode) bool { return n.Node == name })
-	}
-	whole.Pending = slices.DeleteFunc(slices.Clone(c.Pending), func(n api.PendingNode) bool { return !selected(n.Node) })
-	for _, r := range c.Rollouts {
-		if slices.ContainsFunc(r.Nodes, func(n api.RolloutNode) bool { return selected(n.Node) }) {
-			whole.Rollouts = append(whole.Rollouts, r)
-		}
-	}
+	whole.Pending, whole.Rollouts = c.Pending, c.Rollouts
 	return whole, ctx.Err()
 }
 

@@ -96,7 +96,7 @@ func installNodes(ctx context.Context, s *session.Session, request api.RunReques
 			defer end()
 		}
 		if f.Compares && !d.Own() {
-			early := startComparison(ctx, d.DaemonAPI, request.Cluster)
+			early := startComparison(ctx, d.DaemonAPI, request.Cluster, s.Selection())
 			defer early.cancel()
 			d.DaemonAPI = early
 		}

@@ -23,7 +23,7 @@ type DaemonAPI interface {
 	Hardware(ctx context.Context, cluster, node string) (bmc.Parts, error)
 	Conditions(ctx context.Context, cluster string) ([]api.Condition, error)
 	Diagnose(ctx context.Context, cluster string) (api.Condition, error)
-	Compare(ctx context.Context, cluster string) (api.Comparison, error)
+	Compare(ctx context.Context, cluster string, selection api.NodeSelection) (api.Comparison, error)
 	PendingKeys(ctx context.Context) (pending.Book, error)
 
 	Suspensions(ctx context.Context) ([]api.Suspension, error)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api"
 )
 
 // RefuseIdle returns an error for a selection flag that has no effect on the command, which would work on too
@@ -33,7 +34,12 @@ func SharesInventory(c settings.File) bool { return c.Client.Server == "" && c.S
 
 // Picks reports whether a selection flag other than --cluster is given.
 func (a *App) Picks() bool {
-	return a.Flags.Nodes != "" || a.Flags.Selector != "" || a.Flags.Exclude != ""
+	return a.Selection() != api.NodeSelection{}
+}
+
+// Selection returns the values of those flags.
+func (a *App) Selection() api.NodeSelection {
+	return api.NodeSelection{Nodes: a.Flags.Nodes, Selector: a.Flags.Selector, Exclude: a.Flags.Exclude}
 }
 
 // Picked returns a function that reports whether a node is selected. With --cluster alone it does not read the

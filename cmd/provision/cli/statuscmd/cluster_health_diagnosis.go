@@ -47,7 +47,9 @@ func diagnoseReport(ctx context.Context, s *session.Session, report health.Repor
 
 	err := s.WithDaemon(ctx, needToDiagnose(s), func(ctx context.Context, d session.Daemon) (err error) {
 		if d.Own() { // a serving daemon has its own comparison
-			s.Meanwhile(func() string { return "comparing the running nodes with the inventory" }, func() { _, err = d.Compare(ctx, report.Cluster) })
+			s.Meanwhile(func() string { return "comparing the running nodes with the inventory" }, func() {
+				_, err = d.Compare(ctx, report.Cluster, api.NodeSelection{})
+			})
 		}
 		if err == nil {
 			result.Condition, err = s.Diagnose(ctx, d, report.Cluster)

@@ -93,7 +93,7 @@ func showProbedHealth(ctx context.Context, s *session.Session, remote *client.Cl
 			return
 		}
 		// The last comparison may be minutes old. It must do for a token that may only read.
-		if fresh, errCompare := remote.Compare(ctx, s.Flags.Cluster); errCompare == nil {
+		if fresh, errCompare := remote.Compare(ctx, s.Flags.Cluster, api.NodeSelection{}); errCompare == nil {
 			report, err = readProbedHealth(ctx, s, remote)
 			markSilentNodes(&report, fresh)
 		}

@@ -26,8 +26,8 @@ func (t talosNodes) BootConfig(ctx context.Context, host string) (machineconfig.
 
 // WantedConfig only serves to name a patch, so a config that cannot be made is left out. So is that of an untrusted commit.
 func (t talosNodes) WantedConfig(host string) (inventory.Node, machineconfig.Config) {
-	n, known := t.u.Live.FindMember(func(n inventory.Node) bool { return n.IP == host })
-	if !known || t.u.proposal != nil {
+	n, known := t.findNode(host)
+	if !known || t.u.proposal != nil || !t.u.isCompared(n.Name) {
 		return n, machineconfig.Config{}
 	}
 	config, _, _ := t.u.source(t.u.Inventory).Read(n)

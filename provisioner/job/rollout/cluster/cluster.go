@@ -79,6 +79,7 @@ func (o Options) handle() *live.Cluster {
 	return live.New(live.Options{
 		Name: o.Request.Cluster, Inventory: o.Inventory, Tree: o.Tree, StandIns: o.standIns, State: o.State, Access: o.Access, Dial: o.Dial, Leases: o.Leases,
 		KubeconfigFile: o.Kubeconfig, CallTimeout: o.Config.CallTimeout, Poll: o.Config.Poll, Publish: o.Publish, Log: o.Log, Simulated: o.Simulated,
+		InstallerRegistry: o.Config.Registry,
 	})
 }
 
@@ -118,6 +119,10 @@ type Upgrade struct {
 	// proposal replaces the inventory's targets if an untrusted commit is planned.
 	proposal *proposal
 
+	// compares is true if the plan is only shown. compared is then nil, or has the nodes whose configs matter.
+	compares bool
+	compared map[string]bool
+
 	// rotation is nil unless the rollout is a pass of a rotation of secrets.
 	rotation *rotate.Pass
 
@@ -151,7 +156,8 @@ func New(ctx context.Context, o Options) (*Upgrade, error) {
 	if u.Exclude, err = u.unselected(); err != nil {
 		return nil, err
 	}
-	u.excludedByInventory = slices.DeleteFunc(slices.Clone(u.Exclude), func(name string) bool { return slices.Contains(byRequest, name) })
+	isByRequest := setOf(byRequest)
+	u.excludedByInventory = slices.DeleteFunc(slices.Clone(u.Exclude), func(name string) bool { return isByRequest[name] })
 	if u.canary, err = u.readCanary(cmp.Or(o.Request.Canary, policy.Canary)); err != nil {
 		return nil, err
 	}
@@ -186,25 +192,6 @@ func (u *Upgrade) Plan(ctx context.Context) (rollout.Plan, error) {
 		return rollout.Plan{}, err
 	}
 	return u.plan(ctx)
-}
-
-// Compare returns a plan that only shows what differs, and must not be carried out. It asks no BMC, so it is cheap
-// enough to be repeated. The plan is empty if no node of the cluster is known to be installed. It records the
-// installations that the state does not know yet.
-func (u *Upgrade) Compare(ctx context.Context) (rollout.Plan, error) {
-	if err := u.chooseTarget(ctx); err != nil {
-		return rollout.Plan{}, err
-	}
-	u.NoBMC = true
-	if err := u.Identify(ctx); err != nil || !u.Live.AnyInstalled() {
-		return rollout.Plan{}, err
-	}
-	if u.proposal == nil {
-		u.noteNew(ctx)
-		u.noteLayouts(ctx)
-	}
-	plan, err := u.plan(ctx)
-	return u.withUnlocated(plan), err
 }
 
 func (u *Upgrade) plan(ctx context.Context) (rollout.Plan, error) {

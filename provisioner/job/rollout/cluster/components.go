@@ -64,6 +64,9 @@ func (u *Upgrade) componentImages() func(string) (map[talos.Component]string, er
 	images := map[string]func() (map[talos.Component]string, error){}
 	for _, n := range u.Live.Nodes() {
 		images[n.Name] = sync.OnceValues(func() (map[talos.Component]string, error) {
+			if !u.isCompared(n.Name) {
+				return nil, nil //nolint:nilnil // as for a node without a config
+			}
 			config, ok, err := u.source(u.Inventory).Read(n)
 			if !ok {
 				return nil, err

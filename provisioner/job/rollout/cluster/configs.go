@@ -91,7 +91,7 @@ func (c *nodeConfigs) compare(ctx context.Context, name, host string) (admin liv
 
 // Drift implements rollout.Configs.
 func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string) rollout.Drift {
-	if c.wanted[name] == nil {
+	if c.wanted[name] == nil || !c.u.isCompared(name) {
 		return rollout.Drift{}
 	}
 	admin, found, digest, err := c.compare(ctx, name, host)

@@ -17,7 +17,8 @@ const CodeWrongMachine finding.Code = finding.CodeWrongMachine
 
 // Identify spares the BMCs of the nodes that the request leaves out.
 func (u *Upgrade) Identify(ctx context.Context) error {
-	return u.Live.Identify(ctx, func(n inventory.Node) bool { return u.NoBMC || slices.Contains(u.Exclude, n.Name) })
+	isExcluded := setOf(u.Exclude)
+	return u.Live.Identify(ctx, func(n inventory.Node) bool { return u.NoBMC || isExcluded[n.Name] })
 }
 
 // anyRunsAnother reports whether identify has met another version of Talos than the target.
@@ -38,7 +39,7 @@ func (u *Upgrade) addIdentities(plan *rollout.Plan) {
 		if !byNodeID && (u.NoBMC || p.Action != rollout.ActionUpgrade) {
 			continue
 		}
-		n, known := u.Live.FindMember(func(n inventory.Node) bool { return n.Name == p.Node })
+		n, known := u.Live.Member(p.Node)
 		u.mu.Lock()
 		facts, seen := u.factsOfNode[p.Host]
 		u.mu.Unlock()

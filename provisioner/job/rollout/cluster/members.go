@@ -13,7 +13,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/safety/finding"
 	"github.com/talos-provision/provision/provisioner/safety/preflight"
-	"github.com/talos-provision/provision/provisioner/state/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -39,12 +38,29 @@ func (u *Upgrade) unselected() (names []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+	isSelected := setOfIDs(selected)
 	for _, n := range u.Live.Members() {
-		if !slices.ContainsFunc(selected, func(c inventory.Node) bool { return c.Name == n.Name }) {
+		if !isSelected[n.ID()] {
 			names = append(names, n.Name)
 		}
 	}
 	return names, nil
+}
+
+func setOf(names []string) map[string]bool {
+	set := make(map[string]bool, len(names))
+	for _, name := range names {
+		set[name] = true
+	}
+	return set
+}
+
+func setOfIDs(nodes []inventory.Node) map[string]bool {
+	set := make(map[string]bool, len(nodes))
+	for _, n := range nodes {
+		set[n.ID()] = true
+	}
+	return set
 }
 
 // readCanary returns the names in a hostlist, in the same order.
@@ -99,14 +115,16 @@ func (u *Upgrade) withUnlocated(plan rollout.Plan) rollout.Plan {
 // ListMembers reads the inventory again and returns the cluster's nodes. If the inventory has errors, somebody may be
 // editing it, and the last version stays in use.
 func (u *Upgrade) ListMembers(ctx context.Context) ([]rollout.Member, error) {
-	u.Live.Reload(ctx)
-	known, err := machines.Load(u.State)
+	known, err := u.reload(ctx)
 	if err != nil {
 		return nil, err
 	}
+	// With --node or --selector, nodes that were added to the inventory since the request do not belong to the upgrade.
+	takesNewNodes := u.Request.Nodes == "" && u.Request.Selector == ""
+	wasListed := setOfIDs(u.Tree.Nodes)
 	var members []rollout.Member
 	for _, n := range u.Live.Members() {
-		if n.IP == "" || !u.isSelected(n) {
+		if n.IP == "" || !takesNewNodes && !wasListed[n.ID()] {
 			continue
 		}
 		held, hint, machine := "", "", known.Find(n, u.Live.Fleet.Reported(n.ID()))
@@ -128,15 +146,6 @@ func (u *Upgrade) ListMembers(ctx context.Context) ([]rollout.Member, error) {
 		})
 	}
 	return members, nil
-}
-
-// isSelected says whether a node belongs to the upgrade. With --node or --selector, nodes that were added to the
-// inventory since the request do not.
-func (u *Upgrade) isSelected(n inventory.Node) bool {
-	if u.Request.Nodes == "" && u.Request.Selector == "" {
-		return true
-	}
-	return slices.ContainsFunc(u.Tree.Nodes, func(known inventory.Node) bool { return known.ID() == n.ID() })
 }
 
 // WithStandIn returns the options of an inventory that has the node, with the credentials of a sibling.

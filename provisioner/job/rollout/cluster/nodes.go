@@ -19,7 +19,7 @@ type talosNodes struct{ u *Upgrade }
 var _ rollout.Talos = talosNodes{}
 
 func (t talosNodes) findNode(host string) (inventory.Node, bool) {
-	return t.u.Live.FindMember(func(n inventory.Node) bool { return n.IP == host })
+	return t.u.Live.MemberAt(host)
 }
 
 // admin returns the client for the node at an address.
@@ -67,6 +67,9 @@ func (t talosNodes) Inspect(ctx context.Context, host string) talos.Running {
 }
 
 func (t talosNodes) Details(ctx context.Context, host string) (talos.Details, error) {
+	if !t.u.needsDetails(host) {
+		return talos.Details{}, errNotAsked
+	}
 	return ask(ctx, t, host, live.Talos.Details)
 }
 

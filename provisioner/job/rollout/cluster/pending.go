@@ -238,7 +238,7 @@ func (u *Upgrade) addUnapplied(ctx context.Context, plan *rollout.Plan) error {
 	keys := make([]string, len(plan.Nodes))
 	var upgradeComesFirst atomic.Bool
 	for i, n := range plan.Nodes {
-		if n.Action == rollout.ActionUpgrade && len(n.Stops) > 0 {
+		if n.Action == rollout.ActionUpgrade && len(n.Stops) > 0 && u.isCompared(n.Node) {
 			group.Go(func() error {
 				_, found, _, _ := configs.compare(ctx, n.Node, n.Host)
 				keys[i] = strings.Join(pathsWith(compare.EffectUpgrade, found.Keys), ", ")

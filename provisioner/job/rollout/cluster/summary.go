@@ -29,9 +29,9 @@ func Summary(plan rollout.Plan) api.Rollout {
 		}
 		r.Obstacles = append(r.Obstacles, text+" -> "+o.Hint)
 	}
-	differing := plan.Differing()
+	differs := setOf(plan.Differing())
 	for _, n := range plan.Nodes {
-		if slices.Contains(differing, n.Node) {
+		if differs[n.Node] {
 			r.Nodes = append(r.Nodes, summarizeNode(plan, n))
 		}
 	}

@@ -148,9 +148,8 @@ func (r *Runner) talosFindings(m machine, stops []release.Version) []finding.Fin
 
 // holdStraggler holds a worker whose Talos cannot run the version that the control planes have already. If that blocked the
 // rollout, an unfinished one would in turn block the Talos upgrade that the worker needs.
-func (r *Runner) holdStraggler(s survey, m machine) []finding.Finding {
-	reached, known := s.oldest(controlPlaneComponents...)
-	if !known || reached.Compare(r.o.Target) < 0 || m.Running.Role != rollout.Worker || !m.lags(talos.Kubelet, r.o.Target) {
+func (r *Runner) holdStraggler(m machine, controlPlanesAreDone bool) []finding.Finding {
+	if !controlPlanesAreDone || m.Running.Role != rollout.Worker || !m.lags(talos.Kubelet, r.o.Target) {
 		return nil
 	}
 	found := r.talosFindings(m, []release.Version{r.o.Target})

@@ -27,6 +27,8 @@ func (r *Runner) plan(s survey) plan {
 	if len(stops) > 0 {
 		stop = stops[0]
 	}
+	reached, known := s.oldest(controlPlaneComponents...)
+	controlPlanesAreDone := known && reached.Compare(r.o.Target) >= 0
 	for _, m := range s.machines {
 		n := r.planNode(s, m, stop, stops)
 		if m.InFlight {
@@ -34,7 +36,7 @@ func (r *Runner) plan(s survey) plan {
 			p.Nodes = append(p.Nodes, n)
 			continue
 		}
-		found := r.holdStraggler(s, m)
+		found := r.holdStraggler(m, controlPlanesAreDone)
 		if len(found) == 0 {
 			found = append(r.nodeFindings(m, stops), vipFindings(s, m, stop)...)
 		}

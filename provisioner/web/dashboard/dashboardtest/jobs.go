@@ -77,7 +77,7 @@ func (c *Control) FetchInventory(ctx context.Context) (api.InventoryInfo, error)
 }
 
 // Compare is unsupported, like the other calls behind the button that resumes a cluster.
-func (*Control) Compare(context.Context, string) (api.Comparison, error) {
+func (*Control) Compare(context.Context, string, api.NodeSelection) (api.Comparison, error) {
 	return api.Comparison{}, errors.ErrUnsupported
 }
 
