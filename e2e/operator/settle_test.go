@@ -119,7 +119,7 @@ func (w *world) awaitsComparison() bool {
 	}
 
 	return slices.ContainsFunc(statuses, func(s api.NodeStatus) bool {
-		isOutdated := !s.Sync.Checked.IsZero() && s.Sync.Checked.Before(info.Loaded)
+		isOutdated := !s.Sync.Checked.IsZero() && s.Sync.Checked.Before(info.LastChange(s.Cluster))
 
 		return isOutdated && s.Health.Status == lifecycle.Healthy
 	})

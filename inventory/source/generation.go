@@ -27,8 +27,12 @@ type Generation struct {
 	// Restored means that the newest generation was unavailable, and that this one was in use
 	// before this process.
 	Restored bool
+	// Revisions has a number for each cluster, which is the same in two generations only if the cluster's inputs are. It may be nil.
+	Revisions map[string]int
 
 	checkout string // the folder with all files of the commit
+	// unchanged has the clusters that After has carried over. "" stands for all of them together.
+	unchanged map[string]Stamp
 }
 
 // Locate returns the path of a node's file as its operator knows it: from the root of the repository, or else on this host.

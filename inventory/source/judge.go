@@ -60,7 +60,11 @@ func (s *Source) load(files opened) (Generation, error) {
 		return Generation{}, &Refusal{Reason: Emptied, Findings: findings, Err: fmt.Errorf(
 			"the inventory of %s has no nodes, but previously had %d: check whether its directory is mounted, or allow an empty inventory", s.name, len(last.Nodes))}
 	}
-	return Generation{Tree: tree, Folder: files.folder, Warnings: findings, Loaded: time.Now(), Commit: files.commit, checkout: files.checkout}, nil
+	g := Generation{Tree: tree, Folder: files.folder, Warnings: findings, Loaded: time.Now(), Commit: files.commit, checkout: files.checkout}
+	if g.Commit != nil && s.options.Revisions != nil { // the patches beside a folder may change between two generations
+		g.Revisions = s.options.Revisions()
+	}
+	return g, nil
 }
 
 func firstError(findings inventory.Findings) string {

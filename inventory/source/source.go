@@ -39,6 +39,8 @@ type Options struct {
 	// Check adds findings to those of package inventory. folder is where the nodes' relative paths
 	// begin. An error in its findings refuses the generation.
 	Check func(folder string, nodes []inventory.Node) inventory.Findings
+	// Revisions is called after Check has passed a commit, for Generation.Revisions. It may be nil.
+	Revisions func() map[string]int
 	// Strict treats warnings as errors.
 	Strict bool
 	// AllowEmpty accepts an inventory without nodes after one with nodes. By default this is

@@ -29,6 +29,8 @@ type InventoryInfo struct {
 	Clusters   int       `json:"clusters"`
 	Nodes      int       `json:"nodes"`
 	Install    int       `json:"install"` // nodes that are marked install: true
+	// UnchangedSince has the clusters whose inputs this commit has left alone, with the time at which those were loaded.
+	UnchangedSince map[string]time.Time `json:"unchangedSince,omitempty"`
 	// Looking means that a reload has been requested and has not ended yet.
 	Looking bool `json:"looking,omitempty"`
 	// Refused is nil if the newest generation is in use.
@@ -37,6 +39,15 @@ type InventoryInfo struct {
 	Settings *SettingsDrift `json:"settings,omitempty"`
 	// DaemonEntry is the line that names this daemon in the inventory's .daemons.yaml. Only the answer to a fetch has it.
 	DaemonEntry string `json:"daemonEntry,omitempty"`
+}
+
+// LastChange returns the time before which a comparison of a cluster is outdated.
+func (i InventoryInfo) LastChange(cluster string) time.Time {
+	if since, found := i.UnchangedSince[cluster]; found {
+		return since
+	}
+
+	return i.Loaded
 }
 
 // Commit is a commit in the inventory's repository.

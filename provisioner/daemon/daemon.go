@@ -236,6 +236,7 @@ func (d *Daemon) pruneEvents(ctx context.Context) error {
 
 // Apply uses a new generation of the inventory. Active runs keep the nodes of their plans.
 func (d *Daemon) Apply(g source.Generation) {
+	g = d.skipUnchanged(g)
 	d.inventory.useGeneration(g)
 	d.plans.forgetAll() // they were made from the previous generation
 	if l, _ := d.leadership.current(); l != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/api"
@@ -92,6 +93,12 @@ func (d *Daemon) Inventory(context.Context) (api.InventoryInfo, error) {
 	for _, n := range g.Tree.Nodes {
 		if n.Install {
 			info.Install++
+		}
+	}
+	info.UnchangedSince = map[string]time.Time{}
+	for cluster := range g.Revisions {
+		if last := g.LastChange(cluster); last.Loaded.Before(g.Loaded) {
+			info.UnchangedSince[cluster] = last.Loaded
 		}
 	}
 	if c := g.Commit; c != nil {

@@ -71,6 +71,7 @@ func (pr *prober) probeNodes(l *leading) error {
 	var (
 		last       time.Time
 		complained string
+		followed   string
 		unpin      = func() {}
 	)
 	defer func() { unpin() }()
@@ -84,7 +85,8 @@ func (pr *prober) probeNodes(l *leading) error {
 		if now.reloads != seen.reloads {
 			p.RetryPasswords()
 		}
-		if now.generation != seen.generation || now.reloads != seen.reloads {
+		if g.ID != followed || now.generation != seen.generation || now.reloads != seen.reloads {
+			followed = g.ID
 			unpin()
 			unpin = g.Pin()
 			p.SawEtcd = func(name string) error {
@@ -140,7 +142,7 @@ type probeTrigger struct {
 func (pr *prober) probeTrigger() (source.Generation, probeTrigger) {
 	t := probeTrigger{reloads: pr.inventory.countReloads(), changes: pr.comparisons.countAllChanges(), requests: pr.requests.Load()}
 	g := pr.inventory.newestGeneration()
-	t.generation = fmt.Sprint(g.ID, g.Loaded)
+	t.generation = fmt.Sprint(g.LastChange(""))
 	return g, t
 }
 

@@ -75,7 +75,7 @@ func (rc *reconciler) reconcile(l *leading) {
 			continue
 		}
 		isIdle := !rc.jobs.isBusy(name) // before the count, which a job raises when it ends
-		seen := fmt.Sprint(g.ID, " ", rc.comparisons.countChanges(name))
+		seen := fmt.Sprint(g.LastChange(name).ID, " ", rc.comparisons.countChanges(name))
 		isOutdated := c.seen != seen || time.Now().After(c.next)
 		compares := slices.Contains(own, name) && isIdle && isOutdated
 		if !compares && rc.queue.findDueRequest(name, rc.settings.get()) == nil {

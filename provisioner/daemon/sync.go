@@ -43,7 +43,7 @@ func (pr *prober) syncs(l *leading, g source.Generation, records []store.Node) f
 			return api.NodeSync{Status: api.SyncUnknown, Message: "this controller has not compared its cluster"}
 		case changed[n.ID()].After(c.Time), health.Checked.After(c.Time) && knownToDiffer(health.TalosVersion, ran.TalosVersion):
 			s.Message, s.Changed = "it has changed since the last comparison", true
-		case c.Time.Before(g.Loaded):
+		case c.Time.Before(g.LastChange(n.Cluster).Loaded):
 			s.Message = "the inventory has changed since the last comparison"
 		case c.Stale(time.Now()):
 			s.Message = "the last comparison is too old"

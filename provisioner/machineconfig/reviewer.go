@@ -40,10 +40,12 @@ type Reviewer struct {
 	// NoExec runs no command and no sops, for files that are not trusted. What they would give is not available.
 	NoExec bool
 
-	known    map[string]reviewed // by the node's ID
-	rendered atomic.Int64        // number of configs in all checks
-	filled   atomic.Int64        // number of templates in all checks
-	patience time.Duration       // time for a template; 0 means maxFilling
+	known     map[string]reviewed // by the node's ID
+	checks    int                 // how many have begun
+	revisions map[string]int      // by cluster
+	rendered  atomic.Int64        // number of configs in all checks
+	filled    atomic.Int64        // number of templates in all checks
+	patience  time.Duration       // time for a template; 0 means maxFilling
 }
 
 // reviewed is the result for a node, with everything on which it depends.
@@ -55,6 +57,8 @@ type reviewed struct {
 	files    map[string]digest // by their path from the folder
 	lists    map[listing]digest
 	changing bool // it depends on a command, or on a key that may come
+	// isAsBefore means that the previous check had the same node and files.
+	isAsBefore bool
 }
 
 // listing is a path in configPatches, from the folder and as it is written.
@@ -89,6 +93,7 @@ func (r *Reviewer) Check(s Source, nodes []inventory.Node) inventory.Findings {
 	}
 	workers.Wait()
 
+	r.countRevisions(all)
 	r.known = make(map[string]reviewed, len(all))
 	ofNodes := once{same: map[inventory.Finding]*repeated{}}
 	clusters := map[string][]member{}
@@ -214,7 +219,8 @@ func (l *look) absolute(file string) string {
 }
 
 func (l *look) at(n inventory.Node) reviewed {
-	if last, there := l.known[n.ID()]; there && l.holds(last, n) {
+	last, there := l.known[n.ID()]
+	if last.isAsBefore = there && l.hasSameInputs(last, n); last.isAsBefore && !l.isOutdated(last) {
 		return last
 	}
 	l.rendered.Add(1)
@@ -226,13 +232,20 @@ func (l *look) at(n inventory.Node) reviewed {
 		s.leftOut = &leftOut{only: errIncomplete}
 	}
 	findings, m := s.review(n)
-	return reviewed{at: time.Now(), folder: l.folder, findings: findings, member: m, files: read.files, lists: read.lists, changing: read.changing}
+	return reviewed{
+		at: time.Now(), folder: l.folder, findings: findings, member: m, files: read.files, lists: read.lists, changing: read.changing,
+		isAsBefore: last.isAsBefore && !read.changing,
+	}
 }
 
-// holds reports whether nothing has changed on which a result depends. The absolute paths in
-// findings differ between checkouts.
-func (l *look) holds(last reviewed, n inventory.Node) bool {
-	if last.changing || time.Since(last.at) > maxAge || last.folder != l.folder && len(last.findings) > 0 || !reflect.DeepEqual(last.member.node, n) {
+// isOutdated is for a result with the same inputs. The absolute paths in findings differ between checkouts.
+func (l *look) isOutdated(last reviewed) bool {
+	return time.Since(last.at) > maxAge || last.folder != l.folder && len(last.findings) > 0
+}
+
+// hasSameInputs reports whether the node and all that was read for it are known to be unchanged.
+func (l *look) hasSameInputs(last reviewed, n inventory.Node) bool {
+	if last.changing || !reflect.DeepEqual(last.member.node, n) {
 		return false
 	}
 	for file, was := range last.files {

@@ -208,7 +208,8 @@ func (f Facts) lastChange() (at time.Time) {
 // isCompared reports whether the comparison is newer than the inventory, every job and every recovery (I14).
 func (f Facts) isCompared() bool {
 	at := f.Comparison.Time
-	return !at.IsZero() && !f.isBusy() && !at.Before(f.Inventory.Loaded) && !at.Before(f.lastChange()) && !at.Before(f.Recovered)
+	isOfInventory := !at.Before(f.Inventory.LastChange(f.Cluster))
+	return !at.IsZero() && !f.isBusy() && isOfInventory && !at.Before(f.lastChange()) && !at.Before(f.Recovered)
 }
 
 // rollouts returns those that the cluster is known to need.

@@ -79,7 +79,7 @@ func (f Facts) isWaitOutdated() bool {
 		return false
 	}
 
-	if f.Comparison.Time.Before(f.Inventory.Loaded) {
+	if f.Comparison.Time.Before(f.Inventory.LastChange(f.Cluster)) {
 		return true
 	}
 

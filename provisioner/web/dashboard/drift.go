@@ -67,7 +67,7 @@ func driftOf(now *snapshot, cluster, node string) drift {
 	d := drift{Cluster: cluster, Node: node}
 	c, differing := now.comparison(cluster), map[string]bool{}
 	d.GitIsDown = isGitDown(now.inventory)
-	d.Outdated = now.inventory != nil && (now.inventory.Refused != nil || c.Time.Before(now.inventory.Loaded))
+	d.Outdated = now.inventory != nil && (now.inventory.Refused != nil || c.Time.Before(now.inventory.LastChange(cluster)))
 	changed := func(name string) bool { return cmp.Or(now.node(cluster, name), &nodeRow{}).Sync.Changed }
 	d.Synced = cmp.Or(now.node(cluster, node), &nodeRow{}).Sync.Status == api.Synced
 	d.Stale = !c.Time.IsZero() && c.Stale(now.time) || changed(node) ||

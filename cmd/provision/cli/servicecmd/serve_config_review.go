@@ -100,7 +100,7 @@ func (d *daemonSetup) trial(ctx context.Context) (*source.Refusal, error) {
 	defer func() { _ = os.RemoveAll(dir) }()
 	judged := d.git
 	judged.Allow = d.allowedIn(settings.Absolute("."))
-	check := inventoryCheck(&c, func() (settings.Git, allowlist.Remedy) { return judged, allowlist.Remedy{File: d.flags.out} }, d.Log)
+	check, _ := inventoryCheck(&c, func() (settings.Git, allowlist.Remedy) { return judged, allowlist.Remedy{File: d.flags.out} }, d.Log)
 	src, err := NewGitSource(c.Serve.Git, dir, source.Options{Log: d.Log, Check: func(folder string, nodes []inventory.Node) inventory.Findings {
 		findings := check(folder, nodes)
 		for i := range findings { // the checkout is gone when a person reads them

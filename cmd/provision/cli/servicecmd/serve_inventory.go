@@ -32,7 +32,8 @@ type followed struct {
 func (f *followed) open(ctx context.Context, d *daemon.Daemon) (err error) {
 	c, log := &f.session.Config, f.session.Log
 	f.git.Store(new(c.Serve.Git))
-	options := source.Options{OnRefusal: d.Refuse, Log: log, Check: inventoryCheck(c, f.readAllowlist, log)}
+	check, revisions := inventoryCheck(c, f.readAllowlist, log)
+	options := source.Options{OnRefusal: d.Refuse, Log: log, Check: check, Revisions: revisions}
 	options.OnGeneration = func(g source.Generation) {
 		d.Apply(g)
 		f.settings.drift(source.Status{Good: g}) // it logs a difference
@@ -70,8 +71,10 @@ func (f *followed) readAllowlist() (settings.Git, allowlist.Remedy) {
 	return *f.git.Load(), f.settings.allowRemedy()
 }
 
-// inventoryCheck returns what a daemon checks beyond the node files.
-func inventoryCheck(c *settings.File, allowlist func() (settings.Git, allowlist.Remedy), log *slog.Logger) func(string, []inventory.Node) inventory.Findings {
+// inventoryCheck returns what a daemon checks beyond the node files, and the revisions of the clusters at its last check.
+func inventoryCheck(
+	c *settings.File, allowlist func() (settings.Git, allowlist.Remedy), log *slog.Logger,
+) (check func(string, []inventory.Node) inventory.Findings, revisions func() map[string]int) {
 	configs := &machineconfig.Reviewer{Log: log, InstallsOnly: !c.Serve.AutoConfigure}
 	checkConfigs := func(folder string, nodes []inventory.Node) inventory.Findings {
 		return configs.Check(machineconfig.Source{Inventory: folder, Registry: c.Upgrade.Registry}, nodes)
@@ -80,7 +83,7 @@ func inventoryCheck(c *settings.File, allowlist func() (settings.Git, allowlist.
 	return func(folder string, nodes []inventory.Node) inventory.Findings {
 		git, remedy := allowlist()
 		return session.PolicyOf(git).CheckCommit(remedy, folder, nodes, checkConfigs, hooks.CheckJobs, checkStepFiles, checkDrivers)
-	}
+	}, configs.Revisions
 }
 
 // NewGitSource returns the source that the settings below serve.git describe. It fetches nothing yet.
