@@ -41,7 +41,11 @@ func (s *Session) WithInventory(ctx context.Context, n Need, command func(contex
 // chooseInventory has a daemon fetch, and says which inventory the command uses.
 func (s *Session) chooseInventory(ctx context.Context, remote *client.Client, n Need) (read InventoryRead, err error) {
 	var info api.InventoryInfo
-	s.Meanwhile(func() string { return "the daemon is fetching its inventory" }, func() { info, err = remote.FetchInventory(ctx) })
+	if s.Flags.ignoreController { // the emergency may be a git server that hangs
+		info, err = remote.Inventory(ctx)
+	} else {
+		s.Meanwhile(func() string { return "the daemon is fetching its inventory" }, func() { info, err = remote.FetchInventory(ctx) })
+	}
 	if errors.Is(err, api.ErrNotFound) { // it is another command's, or has none yet, and the next request says so
 		return InventoryRead{Daemon: true}, nil
 	} else if err != nil {
