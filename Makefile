@@ -51,7 +51,7 @@ PASSED    := $(if $(findstring -run,$(TESTFLAGS)),No test failed. A package with
 # $(call ALLBUT,FOLDER...) lists all other packages. With -e, a broken package stays in the list, and fails.
 ALLBUT     = $$(go list -e -find ./... | grep -vxF $(patsubst ./%,-e $(MODULE)/%,$(1)))
 
-.PHONY: help build cross check test stress race race-core race-full e2e e2e-fleets e2e-operator e2e-lab e2e-qemu e2e-readme e2e-cluster e2e-vm e2e-talos chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-cluster bench-fleet docs screenshots fuzz image deb release-check deps deps-cluster deps-vm clean
+.PHONY: help build cross check test stress race race-core race-full e2e e2e-fleets e2e-operator e2e-lab e2e-qemu e2e-readme e2e-cluster e2e-vm e2e-talos chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-commands bench-boot bench-cluster bench-fleet docs screenshots fuzz image deb release-check deps deps-cluster deps-vm clean
 
 help: ## Show this list
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z0-9-]+:.*## / {printf "  %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -166,8 +166,12 @@ screenshots: deps ## The manual's pictures of the dashboard into docs/images/, a
 	MANUAL_IMAGES='$(CURDIR)/docs/images' E2E=required go test -count=1 -run TestTheManualsPicturesComeFromARealDaemon ./e2e/dashboard
 	SCREENSHOTS='$(CURDIR)/dist/screenshots' E2E=required go test -count=1 -run TestNoPageIsWiderThanItsWindow ./e2e/dashboard
 
-bench: ## Run the benchmarks
+bench: bench-commands ## Run the benchmarks, and bench-commands
 	go test -run '^$$' -bench . -benchmem ./...
+
+bench-commands: ## Measure each everyday command and route on 50 and 500 emulated nodes, beside an earlier commit
+	bash e2e/deps.sh
+	go run ./e2e/bench/fleet -commands . -nodes 50,500 -timeout 2h $(BENCHFLAGS)
 
 bench-boot: ## Measure DHCP beside Kea and dnsmasq, and HTTP beside nginx (root; six minutes of a quiet machine)
 	sh e2e/bench/deps.sh

@@ -66,12 +66,26 @@ func (s *Service) newServer(conns *sync.WaitGroup) *http.Server {
 			switch state {
 			case http.StateNew:
 				conns.Add(1)
+				s.countConnection()
 			case http.StateClosed, http.StateHijacked:
 				conns.Done()
 			case http.StateActive, http.StateIdle:
 			}
 		},
 	}
+}
+
+func (s *Service) countConnection() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.counts.connections++
+}
+
+// Connections returns how many connections the service has accepted.
+func (s *Service) Connections() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.counts.connections
 }
 
 // URL returns the base URL without a slash at its end, such as "https://127.0.0.1:34567". Before

@@ -131,6 +131,7 @@ type Service struct {
 
 type counters struct {
 	logins, refused, powerOns, configJobs int
+	connections                           int
 	inFlight, maxInFlight                 int
 	resets                                []string
 }

@@ -43,6 +43,11 @@ func NewSite(listener net.Listener, log *slog.Logger) *Site {
 		Handler: s, Protocols: protocols, ReadHeaderTimeout: 30 * time.Second, IdleTimeout: 30 * time.Second,
 		BaseContext: func(net.Listener) context.Context { return life },
 		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+		ConnState: func(conn net.Conn, state http.ConnState) {
+			if service := s.find(conn.LocalAddr()); service != nil && state == http.StateNew {
+				service.countConnection()
+			}
+		},
 	}
 	secure := tls.NewListener(listener, &tls.Config{
 		MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}, GetCertificate: s.certificate,

@@ -18,6 +18,14 @@ type Firewall struct {
 	mu     sync.Mutex
 	blocks bool
 	port   *port // of the system that runs, or nil
+	passed int
+}
+
+// Connections returns how many connections it has let through.
+func (f *Firewall) Connections() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.passed
 }
 
 // Block ends all connections, and refuses new ones until Open is called. The node keeps running
@@ -167,6 +175,9 @@ func (p *port) Accept() (net.Conn, error) {
 		case one := <-p.arrivals:
 			p.of.mu.Lock()
 			open := p.sockets[one.host] != nil
+			if open && one.err == nil {
+				p.of.passed++
+			}
 			p.of.mu.Unlock()
 			if open {
 				return one.conn, one.err

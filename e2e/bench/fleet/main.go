@@ -2,9 +2,12 @@
 // which the real `provision --cluster` provisions in another process. So the processor time and
 // memory of that process belong to the controller alone. The fleet's oracle judges each run. If a
 // node did not come up, the result is an error.
+//
+// With -commands, the fleet is installed already, and it measures the everyday commands and the daemon's routes instead.
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"flag"
@@ -14,6 +17,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -33,6 +37,9 @@ type options struct {
 	timeout time.Duration
 	delays  fleet.Delays
 	network netip.Prefix
+	// commands is nil if an installation is measured.
+	commands *regexp.Regexp
+	baseline string
 }
 
 func main() {
@@ -45,13 +52,19 @@ func main() {
 	flag.IntVar(&o.rounds, "rounds", 1, "runs of each size; the table has their medians")
 	flag.IntVar(&o.rate, "rate", 13, "power-ons a second that the power window allows: more than two processors can emulate make machines and controller wait for each other")
 	flag.StringVar(&o.program, "program", "", "the `file` to measure, in place of this source's provision")
-	flag.StringVar(&o.perf, "perf", "", "`folder` for a profile of each run, by perf record")
+	flag.StringVar(&o.perf, "perf", "", "`folder` for a profile of each run or command, by perf record")
 	flag.TextVar(&o.network, "network", netip.MustParsePrefix("127.112.0.0/16"), "a /16 of 127.0.0.0/8 for the fleets")
 	flag.BoolVar(&o.json, "json", false, "print one JSON document in place of the table")
 	flag.DurationVar(&o.timeout, "timeout", 30*time.Minute, "for everything together")
 	flag.TextVar(&o.delays.POST, "post", o.delays.POST, "time of a machine from power-on to its first packet, as 2s, uniform:2s-6s or normal:4s,1s")
 	flag.TextVar(&o.delays.KernelTime, "kernel-time", o.delays.KernelTime, "time from the kernel's start to the Talos API, alike")
 	flag.TextVar(&o.delays.PowerLag, "power-lag", o.delays.PowerLag, "time that a BMC takes to switch, alike")
+	flag.Func("commands", "measure the commands and routes whose names match this `expression`, in place of an installation",
+		func(text string) (err error) {
+			o.commands, err = regexp.Compile(text)
+			return err
+		})
+	flag.StringVar(&o.baseline, "baseline", "a0b12eae", "with -commands, the `commit` or the built file to compare with, or none")
 	flag.Parse()
 	err := o.parse(*nodes)
 	if err == nil {
@@ -89,9 +102,12 @@ func bench(ctx context.Context, o options) error {
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	if o.program == "" {
-		if o.program, err = build(ctx, dir); err != nil {
+		if o.program, err = build(ctx, ".", cmp.Or(o.perf, dir)); err != nil { // a profile is useless without the program's symbols
 			return err
 		}
+	}
+	if o.commands != nil {
+		return benchCommands(ctx, o, dir)
 	}
 	bySize := make([][]measurement, len(o.sizes))
 	for round := range o.rounds {
@@ -114,11 +130,11 @@ func bench(ctx context.Context, o options) error {
 	return table(os.Stdout, medians)
 }
 
-// build builds the program as it is released: static, and without the race detector.
-func build(ctx context.Context, dir string) (string, error) {
+// build builds the program of a source tree as it is released: static, and without the race detector.
+func build(ctx context.Context, source, dir string) (string, error) {
 	program := filepath.Join(dir, "provision")
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", program, "github.com/talos-provision/provision/cmd/provision")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	cmd.Dir, cmd.Env = source, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build provision: %w\n%s", err, out)
 	}

@@ -16,13 +16,15 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // sample is how often the memory of the process is read. The kernel keeps the peak, so only an
 // increase right before the end is missed.
-const sample = 100 * time.Millisecond
+const sample = 10 * time.Millisecond
 
 // process is the running controller.
 type process struct {
@@ -72,17 +74,11 @@ func start(ctx context.Context, o options, nodes int, args ...string) (*process,
 
 // finish reads events until the process ends, and then records its costs.
 func (p *process) finish(ctx context.Context) error {
-	watched := make(chan struct{})
-	ended := make(chan struct{})
-	go func() {
-		defer close(watched)
-		p.watch(ended)
-	}()
+	peak := watchMemory(p.cmd.Process.Pid)
 	heard := p.listen()
 	err := p.cmd.Wait()
 	p.wall = time.Since(p.began)
-	close(ended)
-	<-watched
+	p.peak = peak()
 	if p.perf != nil {
 		_ = p.perf.Wait() // ends with the process
 	}
@@ -114,17 +110,26 @@ func (p *process) listen() error {
 	return lines.Err()
 }
 
-// watch records the peak of the memory.
-func (p *process) watch(ended <-chan struct{}) {
-	ticks := time.NewTicker(sample)
-	defer ticks.Stop()
-	for {
-		select {
-		case <-ended:
-			return
-		case <-ticks.C:
-			p.peak = max(p.peak, peakMemory(p.cmd.Process.Pid))
+// watchMemory returns a function that ends the watch, and gives the peak. The usage that the kernel reports for a child
+// would include the memory of this process.
+func watchMemory(pid int) (end func() int64) {
+	ended, result := make(chan struct{}), make(chan int64)
+	go func() {
+		ticks := time.NewTicker(sample)
+		defer ticks.Stop()
+		for peak := int64(0); ; {
+			select {
+			case <-ended:
+				result <- peak
+				return
+			case <-ticks.C:
+				peak = max(peak, peakMemory(pid))
+			}
 		}
+	}()
+	return func() int64 {
+		close(ended)
+		return <-result
 	}
 }
 
@@ -153,21 +158,14 @@ func peakMemory(pid int) int64 {
 	return kilobytes << 10
 }
 
-// cpuTime returns the processor time of a process so far. /proc counts in hundredths of a second.
+// cpuTime returns the processor time of a process so far, or 0 if it has ended. /proc is too coarse for one request.
 func cpuTime(pid int) time.Duration {
-	const user, system = 11, 12 // after the name in parentheses, from 0
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
+	clock := int32(^pid<<3 | 2) // as clock_getcpuclockid makes it on Linux
+	var spent unix.Timespec
+	if err := unix.ClockGettime(clock, &spent); err != nil {
 		return 0
 	}
-	_, rest, _ := strings.Cut(string(text), ") ")
-	fields := strings.Fields(rest)
-	if len(fields) <= system {
-		return 0
-	}
-	u, _ := strconv.ParseInt(fields[user], 10, 64)
-	s, _ := strconv.ParseInt(fields[system], 10, 64)
-	return time.Duration(u+s) * 10 * time.Millisecond
+	return time.Duration(spent.Nano())
 }
 
 func load() string {

@@ -35,7 +35,7 @@ func median(all []measurement) measurement {
 }
 
 // middle returns the median. For an even number of values it is the lower of the two in the middle.
-func middle[T cmp.Ordered](all []measurement, of func(measurement) T) T {
+func middle[M any, T cmp.Ordered](all []M, of func(M) T) T {
 	values := make([]T, 0, len(all))
 	for _, m := range all {
 		values = append(values, of(m))
