@@ -12,7 +12,8 @@ import (
 type selection map[string]bool
 
 func newSelection(g source.Generation, cluster string, selected api.NodeSelection) (only selection, err error) {
-	nodes, err := selectNodes(g.Tree, api.RunRequest{Cluster: cluster, Selector: selected.Selector, Exclude: selected.Exclude}, selected.Nodes)
+	request := api.RunRequest{Cluster: cluster, Selector: selected.Selector, Exclude: selected.Exclude}
+	nodes, err := selectNodes(g.Tree, request, selected.Nodes)
 	if err != nil || len(nodes) == len(nodesIn(g, cluster)) {
 		return nil, err
 	}

@@ -197,7 +197,8 @@ func upgradeRoutes() []route {
 		method: "POST", path: api.Prefix + "/comparisons/{cluster}", role: roleAdmin, handler: returns((*Server).compare), slow: true,
 		id: "compare", summary: "Compare what the nodes of a cluster run with the inventory. This changes nothing.", result: "The differences.",
 		query: []parameter{
-			queryParameter("nodes", "string", "Only the nodes of this host list. The result of a selection does not become the last comparison."),
+			queryParameter("nodes", "string",
+				"Only the nodes of this host list. The result of a selection does not become the last comparison."),
 			queryParameter("selector", "string", "Only the nodes whose labels match this expression."),
 			queryParameter("exclude", "string", "Not the nodes of this host list."),
 		},

@@ -53,7 +53,8 @@ func listCommands() []command {
 			"/api/v1/runs", "/api/v1/history", "/api/v1/upgrades", "/api/v1/comparisons", "/api/v1/suspensions", "/metrics",
 			"/", "/nodes", "/clusters/"+cluster, "/nodes/"+cluster+"/NODE", "/inventory", "/runs", "/collisions"),
 		[]command{holdWithDaemon},
-		rowsOf(withSilent, inCluster, "status", "describe SILENT", "config diff", "bmc power status SILENT", "plan NODE", "plan", "cluster health"),
+		rowsOf(withSilent, inCluster,
+			"status", "describe SILENT", "config diff", "bmc power status SILENT", "plan NODE", "plan", "cluster health"),
 	)
 }
 

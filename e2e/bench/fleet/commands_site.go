@@ -41,7 +41,9 @@ type site struct {
 }
 
 // measureCommands starts a fleet that is installed and Ready, and returns a row for each command.
-func measureCommands(ctx context.Context, o options, dir string, nodes int, programs []string, commands []command) (all results, err error) {
+func measureCommands(
+	ctx context.Context, o options, dir string, nodes int, programs []string, commands []command,
+) (all results, err error) {
 	fmt.Fprintf(os.Stderr, "starting %d nodes\n", nodes)
 
 	f, err := fleet.Start(ctx, fleet.Config{
@@ -124,7 +126,8 @@ func (s *site) prepare(ctx context.Context) error {
 	}
 
 	// Without further probes, the daemon's time is that of the requests.
-	text := strings.Replace(string(settings), filepath.Join(filepath.Dir(s.fleet.ConfigFile()), "state"), filepath.Join(s.folder, "state"), 1)
+	fleetState := filepath.Join(filepath.Dir(s.fleet.ConfigFile()), "state")
+	text := strings.Replace(string(settings), fleetState, filepath.Join(s.folder, "state"), 1)
 	text += "serve:\n  probeInterval: 1h\nadmin:\n  listen: none\n"
 
 	err = errors.Join(os.Mkdir(s.folder, 0o700), os.WriteFile(filepath.Join(s.folder, "provision.yaml"), []byte(text), 0o600))

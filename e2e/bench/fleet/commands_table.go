@@ -105,7 +105,8 @@ func (all results) listTargets() (targets []target) {
 	for _, r := range all {
 		switch {
 		case strings.HasPrefix(r.Name, withSilent):
-			targets = append(targets, target{"`" + r.Name + "`, seconds to the first output", r.Nodes, r.FirstOutput.Seconds(), firstResultSeconds})
+			name := "`" + r.Name + "`, seconds to the first output"
+			targets = append(targets, target{name, r.Nodes, r.FirstOutput.Seconds(), firstResultSeconds})
 		case r.Failure == "":
 			targets = append(targets, all.listCostTargets(r)...)
 		}
