@@ -42,9 +42,10 @@ func nameAccount(cfg Config) string {
 	return cfg.Username + "@" + hostPort(&address.URL)
 }
 
-// markPassword is long enough to notice a change, and too short to confirm a guess (I9).
+// markPassword is long enough to notice a change, and too short to confirm a guess (I9). It is the same for all
+// accounts, because the marks of many BMCs with one password would otherwise add up to a whole hash.
 func markPassword(cfg Config) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %t", nameAccount(cfg), cfg.Password, cfg.BasicAuth))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %t", cfg.Password, cfg.BasicAuth))
 
 	return hex.EncodeToString(sum[:2])
 }

@@ -36,7 +36,7 @@ func (c *Cluster) Locate(ctx context.Context, name, last string) (*observation.M
 
 // placeMember refuses the address of another member, because the calls of a rollout name a node by its address.
 func (c *Cluster) placeMember(name, host string) bool {
-	if owner, isTaken := c.FindMember(func(n inventory.Node) bool { return n.IP == host }); isTaken {
+	if owner, isTaken := c.MemberAt(host); isTaken {
 		return owner.Name == name
 	}
 

@@ -57,7 +57,7 @@ func findMovedNodes(f Facts) []api.Blocker {
 }
 
 func (f Facts) isProbedSinceChange() bool {
-	return !f.Health.Checked.Before(f.lastChange()) && !f.Health.Checked.Before(f.Inventory.Loaded)
+	return !f.Health.Checked.Before(f.lastChange()) && !f.Health.Checked.Before(f.Inventory.LastChange(f.Cluster))
 }
 
 func describeWarnings(all []diagnosis.Diagnosis) (found []api.Blocker) {

@@ -26,7 +26,7 @@ type DaemonAPI interface {
 	ClusterHealths(ctx context.Context, cluster string) ([]api.ClusterHealth, error)
 	Conditions(ctx context.Context, cluster string) ([]api.Condition, error)
 	Diagnose(ctx context.Context, cluster string) (api.Condition, error)
-	Compare(ctx context.Context, cluster string) (api.Comparison, error)
+	Compare(ctx context.Context, cluster string, selection api.NodeSelection) (api.Comparison, error)
 	PendingKeys(ctx context.Context) (pending.Book, error)
 
 	Suspensions(ctx context.Context) ([]api.Suspension, error)

@@ -258,7 +258,8 @@ func (o *observer) askCluster(ctx context.Context, d session.Daemon, cluster str
 	ctx, cancel := context.WithTimeout(ctx, time.Minute+time.Duration(size)*time.Second)
 	defer cancel()
 
-	if _, err := d.Compare(ctx, cluster); err != nil { // the health stands, and the sync status is Unknown
+	// All nodes are compared, because every view has the same condition of the cluster (I23).
+	if _, err := d.Compare(ctx, cluster, api.NodeSelection{}); err != nil { // the health stands, and the sync status is Unknown
 		o.s.Log.Info("the nodes were not compared with the inventory", "cluster", cluster, "error", err)
 	}
 

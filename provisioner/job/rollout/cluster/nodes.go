@@ -21,7 +21,7 @@ type talosNodes struct{ u *Upgrade }
 var _ rollout.Talos = talosNodes{}
 
 func (t talosNodes) findNode(host string) (inventory.Node, bool) {
-	return t.u.Live.FindMember(func(n inventory.Node) bool { return n.IP == host })
+	return t.u.Live.MemberAt(host)
 }
 
 // admin returns the client for the node at an address.
@@ -85,6 +85,9 @@ func (t talosNodes) Locate(ctx context.Context, node, last string) string {
 }
 
 func (t talosNodes) Details(ctx context.Context, host string) (talos.Details, error) {
+	if !t.u.needsDetails(host) {
+		return talos.Details{}, errNotAsked
+	}
 	return ask(ctx, t, host, live.Talos.Details)
 }
 
