@@ -18,7 +18,12 @@ func TestASelectionIsComparedAloneAndLeavesTheDaemonsComparison(t *testing.T) {
 		h, d := newUpgrading(t, openState(t), done)
 		d.settings.value.AutoUpgrade = false
 
-		start(t, d, versions("g1", good, good))
+		g := versions("g1", good, good)
+		for i, n := range g.Tree.Nodes { // an exclusion goes by the file
+			g.Tree.Nodes[i].File = n.ID() + ".yaml"
+		}
+
+		start(t, d, g)
 		time.Sleep(time.Minute)
 
 		whole, err := d.Comparisons(t.Context())

@@ -9,8 +9,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
-
-	"github.com/siderolabs/talos/pkg/machinery/config"
 )
 
 // Config is the machine config of a node, ready to be applied. The zero value is an empty config.
@@ -31,8 +29,6 @@ type text struct {
 	bundle    []byte  // the secrets from which it was generated, before any patch
 	inventory string  // the folder of its Source
 	fence     *Fence  // that of its Source
-	// decoded is nil unless many nodes patch this config. Its result must not be changed.
-	decoded func() config.Provider
 }
 
 // Parse reads a machine config with one or more YAML documents. It returns an error for invalid

@@ -45,8 +45,7 @@ func (s Source) generate(n inventory.Node) (Config, []patch, error) {
 		if err != nil {
 			return c, err
 		}
-		c, err = c.withAccepted(bundle)
-		return c.generatedFrom(from.Data), err
+		return c.withAccepted(bundle)
 	})
 	if err != nil {
 		return Config{}, nil, problem(n, "secretsBundle", inventory.RuleConfigInputs, "", "the machine config of %s cannot be generated: %w", n.ID(), Redacted(err))
@@ -56,7 +55,7 @@ func (s Source) generate(n inventory.Node) (Config, []patch, error) {
 		return Config{}, nil, problem(n, "ip", inventory.RuleConfigInputs, "fix or remove it", "%w", err)
 	}
 	patches, err := ownPatch(own)
-	return base, patches, err
+	return base.generatedFrom(from.Data), patches, err
 }
 
 func ownPatch(text string) ([]patch, error) {

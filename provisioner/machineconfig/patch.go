@@ -106,10 +106,20 @@ func (c Config) patch(n inventory.Node, patches []patch) (Config, error) {
 }
 
 func (c Config) applyPatches(n inventory.Node, patches []patch) (Config, error) {
-	patched, foreign, err := c.openFor(patches[0])
+	documents, err := DocumentsOf(c.Data())
 	if err != nil {
 		return Config{}, err
 	}
+	var known, foreign []Document
+	for _, d := range documents {
+		if IsKnown(d.Kind) {
+			known = append(known, d)
+		} else {
+			foreign = append(foreign, d)
+		}
+	}
+	// Each node decodes the config anew, because the library's clone shares values with its original, such as the endpoint.
+	patched := configpatcher.WithBytes(join(known))
 	for _, p := range patches {
 		if patched, err = p.applyKeepingDisk(n, patched); err != nil {
 			return Config{}, err

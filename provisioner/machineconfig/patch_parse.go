@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/siderolabs/talos/pkg/machinery/config"
 	document "github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"gopkg.in/yaml.v3"
@@ -13,7 +12,7 @@ import (
 	"github.com/talos-provision/provision/internal/memo"
 )
 
-// This file parses a config and its patches no more often than their merge needs. A command reads the files of a node
+// This file parses patches no more often than their merge needs. A command reads the files of a node
 // several times, and most of them are the same for all nodes.
 
 var emptiness = memo.Table[bool]{Keep: 5 * time.Minute, Size: memo.PerNode}
@@ -67,51 +66,3 @@ func (p unparsedPatch) Documents() []document.Document {
 
 // Bytes returns its text.
 func (p unparsedPatch) Bytes() ([]byte, error) { return p, nil }
-
-// openFor returns the documents that the library knows, and the others. A strategic merge works on a clone, so nodes can
-// share the decoded config. A JSON patch needs the text.
-func (c Config) openFor(first patch) (known configpatcher.Input, foreign []Document, err error) {
-	if decoded := c.Of().decoded; decoded != nil && first.isStrategic() && decoded() != nil {
-		return configpatcher.WithConfig(decoded()), nil, nil
-	}
-
-	return c.splitKinds()
-}
-
-func (p patch) isStrategic() bool {
-	if len(p.steps) == 0 {
-		return false
-	}
-
-	_, is := p.steps[0].(configpatcher.StrategicMergePatch)
-
-	return is
-}
-
-func (c Config) splitKinds() (_ configpatcher.Input, foreign []Document, err error) {
-	documents, err := DocumentsOf(c.Data())
-
-	var known []Document
-
-	for _, d := range documents {
-		if IsKnown(d.Kind) {
-			known = append(known, d)
-		} else {
-			foreign = append(foreign, d)
-		}
-	}
-
-	return configpatcher.WithBytes(join(known)), foreign, err
-}
-
-// decodeForPatches returns nil unless the library reads the whole config.
-func (c Config) decodeForPatches() config.Provider {
-	known, foreign, err := c.splitKinds()
-	if err != nil || len(foreign) > 0 {
-		return nil
-	}
-
-	provider, _ := known.Config() // the first patch reports the error
-
-	return provider
-}

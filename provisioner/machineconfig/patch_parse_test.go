@@ -11,7 +11,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
-// The nodes of a role share the decoded config, so a merge into it would show in the next node.
+// The nodes of a role share their base config and their patches, so a merge into those would show in the next node.
 func TestEachNodeGetsWhatTheLibraryMakesOfItsOwnFiles(t *testing.T) {
 	t.Parallel()
 

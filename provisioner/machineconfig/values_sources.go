@@ -51,10 +51,10 @@ func (c Config) madeOf(s Source, parts []Part) Config {
 	return Config{&own}
 }
 
-// generatedFrom returns a copy that knows the text of its secrets bundle, and is decoded once for all of its nodes.
+// generatedFrom returns a copy that knows the text of its secrets bundle.
 func (c Config) generatedFrom(bundle []byte) Config {
 	own := *c.Of()
-	own.bundle, own.decoded = bundle, sync.OnceValue(c.decodeForPatches)
+	own.bundle = bundle
 	return Config{&own}
 }
 

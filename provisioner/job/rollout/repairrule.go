@@ -30,7 +30,7 @@ func (r *Runner) findRepairs(ctx context.Context, s Survey) {
 		}
 		m.relieves = s.Etcd.NoSpace() && m.Running.Role == ControlPlane && m.Drift.RaisesEtcdQuota && !m.InFlight
 		m.repairsQuorum = r.isQuorumRepair(s, *m)
-		undoesHarm := r.curesPreemptedTurn(s, *m) || r.replacesUnconfirmed(ctx, s, *m)
+		undoesHarm := r.curesPreemptedTurn(s, *m) || r.replacesUnconfirmed(ctx, s, *m) || r.beginsApprovedRepair(s, *m)
 		if m.relieves || m.repairsQuorum || undoesHarm || len(differing) == 1 && r.isRequestedRepair(s, *m) {
 			m.repair, m.InFlight = true, false
 		}
@@ -49,14 +49,25 @@ func (r *Runner) isQuorumRepair(s Survey, m Machine) bool {
 
 // continuesQuorumRepair reports whether an interrupted run was to send a node this very config while etcd had no leader.
 func (r *Runner) continuesQuorumRepair(m Machine) bool {
-	if r.continued == nil || m.Last.State == lifecycle.Upgraded {
+	return m.Last.State != lifecycle.Upgraded && r.continues(m, approval.QuorumRepair)
+}
+
+// beginsApprovedRepair is for a run that was interrupted before the node had a record in it. The records that made the turn
+// a repair belong to an earlier run, which a continued one no longer reads (I8).
+func (r *Runner) beginsApprovedRepair(s Survey, m Machine) bool {
+	return m.Last.Node == "" && (s.ails(m) || m.unconverged()) && r.continues(m, approval.Repair)
+}
+
+// continues reports whether the interrupted run has an approval for a kind of change towards this very config.
+func (r *Runner) continues(m Machine, change approval.Change) bool {
+	if r.continued == nil {
 		return false
 	}
 
 	entry, _ := r.continued.Find(m.Name, m.Running.Facts.UUID)
 	isSameConfig := entry.Target == targetOf(r.o.Software.kind(), m.Drift.Digest, "")
 
-	return isSameConfig && slices.Contains(entry.Changes, approval.QuorumRepair)
+	return isSameConfig && slices.Contains(entry.Changes, change)
 }
 
 func (m Machine) mayRepairQuorum() bool {
