@@ -65,7 +65,8 @@ func (m *Member) locate(ctx context.Context, hosts []string) {
 	}
 }
 
-// askAll waits for the first address in any case, so that a member with several is not taken for one that has moved.
+// askAll waits for the first address, so that a member with several is not taken for one that has moved. One that is known to
+// have moved does not cost each sweep that timeout.
 func (m *Member) askAll(ctx context.Context, hosts []string) []sighting {
 	seen := make([]sighting, max(len(hosts), 1))
 	if len(hosts) == 0 {
@@ -79,6 +80,9 @@ func (m *Member) askAll(ctx context.Context, hosts []string) []sighting {
 		return seen[i].isOwn()
 	}
 
+	ctx, endAll := context.WithCancel(ctx)
+	defer endAll()
+
 	searching, endSearch := context.WithCancel(ctx)
 	defer endSearch()
 
@@ -88,7 +92,11 @@ func (m *Member) askAll(ctx context.Context, hosts []string) []sighting {
 
 	for i := 1; i < len(hosts); i++ {
 		others.Go(func() {
-			if awaitTurn(searching, firstHasFailed, headStart) && ask(searching, i) && seen[i].running.Err == nil {
+			isFound := awaitTurn(searching, firstHasFailed, headStart) && ask(searching, i) && seen[i].running.Err == nil
+
+			if isFound && hosts[i] == m.Host {
+				endAll()
+			} else if isFound {
 				endSearch()
 			}
 		})

@@ -301,7 +301,7 @@ func TestANodeIsFoundAtItsFormerAddressAfterItsIPWasEdited(t *testing.T) {
 		s.sweeps(1)
 		s.nodes[1].IP = "10.9.9.9"
 		s.prober.Follow(s.nodes, s.prober.sources)
-		if took := s.sweeps(1); took > 0 {
+		if took := s.sweeps(1); took > time.Second/2 { // the ip has a head start, in case the node responds at both
 			s.t.Errorf("the sweep waited %s for the new address", took)
 		}
 		s.is("n1", "Healthy/")
