@@ -241,6 +241,7 @@ func TestI24EveryBlockerHasARow(t *testing.T) {
 		t.Fatal("no codes were found", err)
 	}
 	covered := slices.Concat(codesOf(ofRunningCluster), codesOf(ofRestore), codesOf(ofInstallation), codesOf(ofSettings), codesOf(ofRotation))
+	covered = append(covered, deadEndpoint.code)
 	for _, code := range codes {
 		if !slices.Contains(covered, code[1]) {
 			t.Errorf("no row runs the command of %s", code[1])

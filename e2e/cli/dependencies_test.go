@@ -16,16 +16,24 @@ func isDegradedBy(cause causes.Cause) func(api.Condition) bool {
 	return func(c api.Condition) bool { return c.Status == api.ConditionDegraded && c.Blockers[0].Cause == cause }
 }
 
+var deadEndpoint = blocking[upgradeSite]{api.BlockerWarning, "the endpoint is dead", func(s upgradeSite) {
+	if err := s.StopEndpoint(s.t.Context(), "prod"); err != nil {
+		s.t.Fatal(err)
+	}
+}}
+
 func TestADeadEndpointDegradesAHealthyClusterUntilItRespondsAgain(t *testing.T) {
 	t.Parallel()
 
 	s := probedSite(t, fleet.Config{Kubernetes: true, Clusters: oneAndOne}, "")
-	if err := s.StopEndpoint(t.Context(), "prod"); err != nil {
-		t.Fatal(err)
-	}
+	deadEndpoint.cause(s)
 
 	s.verdictIs(verdict.Healthy, string(verdict.EndpointDead))
-	s.awaitCause(causes.EndpointDead)
+
+	blocker := s.awaitCause(causes.EndpointDead)
+	if blocker.Code != deadEndpoint.code {
+		t.Errorf("the blocker is %+v", blocker)
+	}
 
 	d := launchDaemon(t, s.Fleet)
 	d.untilVerdict(api.ClusterHealthy)
@@ -39,6 +47,7 @@ func TestADeadEndpointDegradesAHealthyClusterUntilItRespondsAgain(t *testing.T) 
 		t.Fatal(err)
 	}
 
+	s.runQuoted("`"+blocker.Command+"`", "health").says(t, exitDone)
 	d.untilCondition("the cluster to be Ready", isReadyCondition)
 }
 

@@ -14,5 +14,5 @@ func TestAKubeconfigComesFromAControlPlaneThatIsNotAtItsIP(t *testing.T) {
 	edit(t, s.Fleet, "nodes/prod/node-01.yaml", "ip: "+ip.String(), "ip: "+ip.Next().Next().String())
 
 	fetched := provision(t, "cluster", "kubeconfig", "prod", "--config", s.ConfigFile(), "--out", "-")
-	fetched.says(t, exitDone, s.Endpoint("prod").String())
+	fetched.says(t, exitDone, "server: https://"+ip.String())
 }
