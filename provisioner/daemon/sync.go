@@ -16,22 +16,8 @@ import (
 // is Unknown (I14). l is nil unless the daemon leads.
 func (pr *prober) syncs(l *leading, g source.Generation, records []store.Node) func(inventory.Node, api.NodeHealth) api.NodeSync {
 	comparisons := pr.comparisons.listComparisons()
-	running, differs, pending, changed := map[string]api.RunningNode{}, map[string][]string{}, map[string][]string{}, lastChanges(records)
-	for name, c := range comparisons {
-		for _, n := range c.Running {
-			running[name+"/"+n.Node] = n
-		}
-		for _, r := range c.Rollouts {
-			for _, n := range r.Nodes {
-				differs[name+"/"+n.Node] = append(differs[name+"/"+n.Node], n.Change)
-			}
-		}
-		for _, n := range c.Pending {
-			for _, key := range n.Keys {
-				pending[name+"/"+n.Node] = append(pending[name+"/"+n.Node], key.String())
-			}
-		}
-	}
+	running, differs, pending := indexComparisons(comparisons)
+	changed := lastChanges(records)
 	return func(n inventory.Node, health api.NodeHealth) api.NodeSync {
 		c, found := comparisons[n.Cluster]
 		ran, answered := running[n.ID()]
@@ -62,6 +48,27 @@ func (pr *prober) syncs(l *leading, g source.Generation, records []store.Node) f
 		}
 		return s
 	}
+}
+
+// indexComparisons returns what each node runs, what differs and what is pending, by the node's ID.
+func indexComparisons(comparisons map[string]api.Comparison) (running map[string]api.RunningNode, differs, pending map[string][]string) {
+	running, differs, pending = map[string]api.RunningNode{}, map[string][]string{}, map[string][]string{}
+	for name, c := range comparisons {
+		for _, n := range c.Running {
+			running[name+"/"+n.Node] = n
+		}
+		for _, r := range c.Rollouts {
+			for _, n := range r.Nodes {
+				differs[name+"/"+n.Node] = append(differs[name+"/"+n.Node], n.Change)
+			}
+		}
+		for _, n := range c.Pending {
+			for _, key := range n.Keys {
+				pending[name+"/"+n.Node] = append(pending[name+"/"+n.Node], key.String())
+			}
+		}
+	}
+	return running, differs, pending
 }
 
 // lastChanges returns when a job last changed each node, by its ID.

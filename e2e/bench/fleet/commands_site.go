@@ -307,7 +307,7 @@ func (s *site) profile(ctx context.Context, folder string, c command) error {
 	}
 
 	record := []string{"record", "-q", "-F", "499", "-g", "-o", file, "--", s.program}
-	cmd := s.command(ctx, "perf", append(record, strings.Fields(s.fill(c.line+" "+c.flags))...)...)
+	cmd := s.command(ctx, "perf", slices.Concat(record, strings.Fields(s.fill(c.line+" "+c.flags)))...)
 
 	var problems bytes.Buffer
 	cmd.Stderr = &problems

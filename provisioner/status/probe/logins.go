@@ -44,7 +44,7 @@ func (p *Prober) recallRejections(ctx context.Context, onRequest bool) {
 				n.isRejected = err != nil || p.from.Rejections.Forbids(login) // without a password, there is nothing new to try
 				n.passwordRead = time.Now()
 
-				return nil
+				return nil //nolint:nilerr // the job that needs the password reports it
 			})
 		}
 	}

@@ -183,7 +183,7 @@ func (v *statusView) watch(ctx context.Context, shown fleetStatus, seen observat
 		}
 
 		if ctx.Err() != nil {
-			break // Ctrl-C ends the watching
+			return nil //nolint:nilerr // Ctrl-C ends the watching
 		}
 		if err != nil {
 			return err
