@@ -39,7 +39,7 @@ func TestI23WithoutADaemonStatusAndDescribeAskTheMachines(t *testing.T) {
 	}
 
 	s.provision("hold", "node-02", "--reason", "new fans").says(t, exitDone)
-	edit(t, s.Fleet, "nodes/prod/node-02.yaml", "install: false", "install: perhaps")
+	edit(t, s.Fleet, "nodes/prod/node-02.yaml", "ip: "+s.machine("node-02").IP.String(), "ip: perhaps")
 	s.provision("status").says(t, exitDone, "new fans", "provision inventory validate")
 }
 
